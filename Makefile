@@ -50,11 +50,12 @@ build: ## build ./ha, a static binary; needs only Go
 quick: ## run the tests that need no server (2 minutes)
 	@scripts/test.sh --background virtual_quick short
 
+# .ci/run adds stages with MORE_STAGES and MORE_IN_BACKGROUND.
 test: deps-tests ## run the linters and the tests, on real servers too (15 minutes)
-	@scripts/test.sh --background virtual,check smoke unit real
+	@scripts/test.sh --background $(MORE_IN_BACKGROUND:%=%,)virtual,check smoke unit real $(MORE_STAGES)
 
 test-all: deps-ci deps-benchmarks build-macos ## also run what CI runs, all end-to-end tests, and each benchmark briefly (2 hours or more)
-	@scripts/test.sh --background virtual_all,check,virtual_race unit real slow race_all lab older mariadb e2e rolling worlds chaos benchmarks; \
+	@scripts/test.sh --background virtual_all,check,virtual_race unit real slow race_all lab versions mysql_80 e2e rolling worlds chaos benchmarks; \
 	status=$$?; echo '== left out; run them with make suite NAME='; $(call list,,lab/suites.mk) | grep -v '^  e2e '; exit $$status
 
 check: deps ## run gofmt, go vet and golangci-lint, and check the generated pages
@@ -117,10 +118,6 @@ demo-picture:
 	@mkdir -p .cache
 	@set -o pipefail; scripts/demo.sh | tee .cache/demo.txt
 	@awk -f scripts/demo-picture.awk .cache/demo.txt >.cache/demo.svg && mv .cache/demo.svg docs/demo.svg
-
-# What .ci/run adds to make test.
-test-ci: deps
-	@scripts/test.sh --background bubble_race clusters older mariadb faults rolling chaos race
 
 # Installs HAProxy, Prometheus, Chromium and SeaweedFS.
 deps-tests: deps

@@ -21,11 +21,11 @@
 # Stages with real servers:
 #   real           every package outside lab/ that has such tests, each test in a process of its own
 #   slow           the tests that real leaves out
-#   copy_tool      copies with the real mariadb-backup (mariadb includes this)
+#   copy_tool      copies with the real mariadb-backup (versions includes this)
 #   smoke          one end-to-end test
 #   clusters       a fixed selection of end-to-end tests, and lab/series
-#   older          the router and read locks on MySQL 8.0 and 8.4, and takeover on 8.0
-#   mariadb        the core journeys on MariaDB 10.11, and the router on 11.8
+#   versions       the core journeys on MariaDB 10.11, and the router on MariaDB 11.8 and MySQL 8.4
+#   mysql_80       takeover, the router and read locks on MySQL 8.0
 #   faults         a network partition, killed processes and a lost host (needs root; lab includes this)
 #   rolling        a rolling restart under load
 #   lab            the packages in lab/, except lab/e2e
@@ -194,13 +194,13 @@ with() { sed "s|\$| $*|"; }
 # run_jobs N [-race] runs the jobs on its input, N processes at a time.
 run_jobs() { "$runtests" -results "$HA_TEST_RUN/results" -p "$@"; }
 
-# run_on_servers N [MYSQLD] is run_jobs for tests that start servers, by default with HA_MYSQLD.
+# run_on_servers N is run_jobs for tests that start HA_MYSQLD.
 run_on_servers() {
-	if [[ ! -x ${2:-$HA_MYSQLD} ]]; then
-		echo "no mysqld at ${2:-$HA_MYSQLD}: run make deps, or set HA_MYSQLD"
+	if [[ ! -x $HA_MYSQLD ]]; then
+		echo "no mysqld at $HA_MYSQLD: run make deps, or set HA_MYSQLD"
 		return 1
 	fi
-	sed "s|^|${2:+HA_MYSQLD=$2 }|" | run_jobs "$1"
+	run_jobs "$1"
 }
 
 # --- Stages -------------------------------------------------------------------
@@ -273,27 +273,26 @@ stage_clusters() {
 	jobs_of ci_alone | run_on_servers 1 && return $status
 }
 
-# run_if_installed PROGRAM TARGET runs the jobs on its input on a server in HA_DEPS_DIR, two at a time.
-run_if_installed() {
+# on_server PROGRAM TARGET makes the jobs on its input use a server in HA_DEPS_DIR, or drops them if it is not installed.
+on_server() {
 	if [[ -x $HA_DEPS_DIR/$1 ]]; then
-		run_on_servers 2 "$HA_DEPS_DIR/$1"
+		sed "s|^|HA_MYSQLD=$HA_DEPS_DIR/$1 |"
 	else
 		cat >/dev/null
-		echo "== NOT TESTED: ${1%%/*}; make $2 installs it"
+		echo "== NOT TESTED: ${1%%/*}; make $2 installs it" >&2
 	fi
 }
 
-stage_older() {
-	local status=0
-	{ jobs_of only_80 && jobs_of older; } | run_if_installed mysql-8.0/bin/mysqld 'deps-mysql MYSQL=8.0' || status=1
-	jobs_of older | run_if_installed mysql-8.4/bin/mysqld 'deps-mysql MYSQL=8.4' && return $status
+# The servers share one queue, so that no core waits for the last test on each of them.
+stage_versions() {
+	{
+		{ jobs_of mariadb && jobs_of copy_tool; } | on_server mariadb/bin/mariadbd deps-mariadb
+		jobs_of older | on_server mysql-8.4/bin/mysqld 'deps-mysql MYSQL=8.4'
+		jobs_of mariadb_118 | on_server mariadb-11.8/bin/mariadbd 'deps-mariadb MARIADB=11.8'
+	} | run_jobs 2
 }
 
-stage_mariadb() {
-	local status=0
-	{ jobs_of mariadb && jobs_of copy_tool; } | run_if_installed mariadb/bin/mariadbd deps-mariadb || status=1
-	jobs_of mariadb_118 | run_if_installed mariadb-11.8/bin/mariadbd 'deps-mariadb MARIADB=11.8' && return $status
-}
+stage_mysql_80() { { jobs_of only_80 && jobs_of older; } | on_server mysql-8.0/bin/mysqld 'deps-mysql MYSQL=8.0' | run_jobs 2; }
 
 stage_chaos() {
 	if ((EUID)); then
