@@ -59,7 +59,10 @@ func (svc *Service) openStore(section settings.Section) (backup.Store, error) {
 }
 
 func (svc *Service) set(ctx context.Context, ask api.SetBackupSettings) (reply api.BackupSettings, err error) {
-	s := svc.Cluster.State()
+	s, err := svc.Cluster.LatestState(ctx)
+	if err != nil {
+		return reply, err
+	}
 	if !s.At(raftfsm.LevelBackups) {
 		return reply, coded.Refused(coded.CodeMixedReleases, "cluster-wide backup settings need release 0.4.0 on every member").WithHint("finish the upgrade; [backup] in ha.toml works meanwhile")
 	}

@@ -104,6 +104,23 @@ func atCoordinator[In, Out any](ctx context.Context, cn *Conn, path string, do f
 	}
 }
 
+// LatestState returns the coordinator's copy of the replicated state, without passwords.
+func (cn *Conn) LatestState(ctx context.Context) (raftfsm.State, error) {
+	return acrossElections(ctx, cn.coordinatorState)
+}
+
+func (cn *Conn) coordinatorState(ctx context.Context) (raftfsm.State, error) {
+	switch id, addr := cn.Leader(); id {
+	case "":
+		return raftfsm.State{}, coordinator.ErrNoCoordinator
+	case string(cn.ID):
+		return withoutSecrets(cn.State()), nil
+	default:
+		self, err := rpc.CallWithin[api.Self](ctx, rpc.StatusTimeout, cn.HTTP, addr, api.PathSelf, nil)
+		return self.State, err
+	}
+}
+
 // unanswered gives a code to an error that is not the coordinator's answer.
 func unanswered(err error) error {
 	if _, answered := errors.AsType[*coded.Error](err); err == nil || answered {

@@ -58,6 +58,9 @@ type Cluster interface {
 	ClusterID() string
 	// State returns this node's copy of the replicated state.
 	State() raftfsm.State
+	// LatestState returns the coordinator's copy, without passwords. This node's copy can be a second older, or
+	// much older if the node is cut off.
+	LatestState(ctx context.Context) (raftfsm.State, error)
 	// Watch returns the state and a channel that is closed at its next change.
 	Watch() (raftfsm.State, <-chan struct{})
 	// Leader returns the coordinator's ID and address, or empty strings if none is known.

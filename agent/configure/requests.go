@@ -46,7 +46,11 @@ func (svc *Service) set(ctx context.Context, ask api.SetSettings) (reply api.Sha
 	if err != nil {
 		return reply, err
 	}
-	if s := svc.Cluster.State(); !s.At(raftfsm.LevelBackups) {
+	s, err := svc.Cluster.LatestState(ctx)
+	if err != nil {
+		return reply, err
+	}
+	if !s.At(raftfsm.LevelBackups) {
 		return reply, coded.Refused(coded.CodeMixedReleases, "cluster-wide settings need release 0.4.0 on every member").
 			WithHint("finish the upgrade, and wait until `ha events` shows that level 4 is in force; ha.toml works meanwhile")
 	}

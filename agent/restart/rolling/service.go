@@ -88,6 +88,9 @@ func (s *service) begin(ctx context.Context, plan api.Rolling) (api.Rolling, err
 
 // cancel prevents further steps. A restart of one node or a switchover that has begun is completed.
 func (s *service) cancel(ctx context.Context, ask api.CancelRolling) (api.Rolling, error) {
+	if _, err := s.env.Cluster.LatestState(ctx); err != nil { // a node that is cut off may not know that a restart has begun
+		return api.Rolling{}, err
+	}
 	return s.update(ctx, "was cancelled by "+ask.By, func(r *api.Rolling) error {
 		if r.State == api.RollingRunning || r.State == api.RollingFailed {
 			r.State, r.Doing = api.RollingCancelled, ""
