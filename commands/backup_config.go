@@ -48,6 +48,9 @@ func configureBackups(c *cli.Context) error {
 		if text := describeHosts(duty); text != "" {
 			reply.Notes = []string{text}
 		}
+		if running.cutOff {
+			reply.Notes = append(reply.Notes, "warning: the agent at "+running.addr+" knows no coordinator, so these settings may be out of date")
+		}
 		return printResult(c, reply, renderBackupSettings(reply))
 	}
 	if ask.Credentials, err = storeCredentials(credentialsFile, ask.Values["s3"] != "" && len(section.Sealed) == 0); err != nil {

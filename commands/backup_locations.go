@@ -5,10 +5,12 @@ package commands
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"ha/agent/cluster/rpc"
 	"ha/backup"
 	"ha/backup/s3"
 	"ha/internal/api"
@@ -24,8 +26,9 @@ import (
 // runningCluster is a cluster of which an agent has answered.
 type runningCluster struct {
 	locate.Cluster
-	addr  string
-	state raftfsm.State
+	addr   string
+	state  raftfsm.State
+	cutOff bool // the agent knows no coordinator
 }
 
 func findRunning(c *cli.Context) (r runningCluster, err error) {
@@ -43,8 +46,23 @@ func findRunning(c *cli.Context) (r runningCluster, err error) {
 	if r.addr, err = client.Get(ctx, api.PathSelf, &self); err == nil && self.State.Cluster == "" {
 		err = coded.Busy("the agent at %s has not joined a cluster yet", r.addr).WithHint("`ha status` shows what it waits for")
 	}
-	r.state = self.State
-	return r, err
+	if err != nil {
+		return r, err
+	}
+	r.state, r.cutOff = newestState(ctx, client.HTTP, &self), self.Leader == ""
+	return r, nil
+}
+
+// newestState returns the coordinator's copy of an agent's state if it can be reached, because the agent's may lack
+// the change that the last command made.
+func newestState(ctx context.Context, client *http.Client, self *api.Self) raftfsm.State {
+	if m, ok := self.State.Member(self.Leader); ok && m.ID != self.Node {
+		leader, err := rpc.CallWithin[api.Self](ctx, rpc.StatusTimeout, client, m.Address, api.PathSelf, nil)
+		if err == nil && leader.Node == m.ID && leader.Leader == m.ID {
+			return leader.State
+		}
+	}
+	return self.State
 }
 
 // backupSetup is what a host and its cluster know about backups.

@@ -85,6 +85,8 @@ func runRestart(c *cli.Context) error {
 	defer cancel()
 	last, addr, err := fetchRolling(ctx, client)
 	switch {
+	case coded.ExitCode(err) == coded.ExitNoQuorum:
+		return err
 	case err != nil:
 		if _, statusErr := fetchStatus(ctx, client, pollTimeout); statusErr != nil {
 			return err

@@ -1,8 +1,8 @@
 package raftfsm
 
 import (
-	"sort"
 	"slices"
+	"sort"
 	"time"
 )
 

@@ -116,7 +116,10 @@ func (cn *Conn) coordinatorState(ctx context.Context) (raftfsm.State, error) {
 	case string(cn.ID):
 		return withoutSecrets(cn.State()), nil
 	default:
-		self, err := rpc.CallWithin[api.Self](ctx, rpc.StatusTimeout, cn.HTTP, addr, api.PathSelf, nil)
+		self, err := rpc.Call[api.Self](ctx, cn.HTTP, addr, api.PathSelf, nil)
+		if err == nil && self.Leader != self.Node {
+			err = coordinator.ErrNoCoordinator
+		}
 		return self.State, err
 	}
 }

@@ -99,9 +99,9 @@ const recordAttempts = 10
 // WriteSharedRecord updates a record that all agents share. change maps the current text to the new text, and is
 // called again if another agent wrote the record first.
 func (cn *Conn) WriteSharedRecord(ctx context.Context, key string, change func(text string) (string, error)) error {
-	s, err := cn.coordinatorState(ctx) // in an older copy, a change may look like none
+	s, err := cn.LatestState(ctx) // in an older copy, a change may look like none
 	if err != nil {
-		s = cn.State() // a caller with nothing to change needs no coordinator
+		return err
 	}
 	for p, try := s.SharedRecord(key), 1; ; try++ {
 		next, err := change(p.Text)

@@ -329,10 +329,14 @@ func (c *Coordinator) setActivity(s raftfsm.State, why string, subject raftfsm.N
 
 // maySend reports whether the orders of d may be sent.
 func (c *Coordinator) maySend(ctx context.Context, d raftfsm.Decision) bool {
-	if d.NeedsConfirmation() { // the clock of a paused virtual machine makes an old confirmation look recent
-		return c.verify(ctx, c.Raft.VerifyLeader) == nil
+	if !d.NeedsConfirmation() {
+		return c.prove(ctx)
 	}
-	return c.prove(ctx)
+	// After a virtual machine was paused, an old confirmation looks recent, and VerifyLeader counts replies to
+	// heartbeats from before the pause. Only a commit is proof.
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	defer cancel()
+	return c.Raft.Barrier(ctx) == nil
 }
 
 // prove reports whether a majority has recently confirmed this node's leadership, or does so now.

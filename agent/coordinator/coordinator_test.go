@@ -57,7 +57,7 @@ func (g *oneNodeGroup) Apply(_ context.Context, b []byte) (uint64, any, error) {
 	return index, r, nil
 }
 
-func (g *oneNodeGroup) Barrier(context.Context) error { g.record("barrier"); return nil }
+func (g *oneNodeGroup) Barrier(ctx context.Context) error { g.record("barrier"); return g.Leads(ctx) }
 
 func (g *oneNodeGroup) VerifyLeader(ctx context.Context) error {
 	time.Sleep(time.Duration(g.latency.Load()))
@@ -218,8 +218,8 @@ func TestPrepareNeedsANewConfirmation(t *testing.T) {
 		maySend := func(op raftfsm.Op) bool {
 			return c.maySend(t.Context(), raftfsm.Decision{Do: []raftfsm.Order{{To: "a", Op: op}}})
 		}
-		if !maySend(raftfsm.OpPrepare) {
-			t.Fatal("the leader may not prepare a candidate")
+		if !maySend(raftfsm.OpSeal) || !maySend(raftfsm.OpPrepare) {
+			t.Fatal("the leader may not send its orders")
 		}
 		g.verify = errors.New("deposed")
 		if seal, prepare := maySend(raftfsm.OpSeal), maySend(raftfsm.OpPrepare); !seal || prepare {

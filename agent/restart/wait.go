@@ -52,10 +52,15 @@ func Survey(ctx context.Context, env *component.Env) Cluster {
 			mu.Lock()
 			defer mu.Unlock()
 			c.Reports[m.ID], c.Stopping[m.ID] = self.Report, stopping.Stopping
+			if self.Leader == self.Node && self.State.Version > c.State.Version {
+				c.State = self.State
+			}
 		})
 	}
 	wg.Wait()
-	c.State = env.Cluster.State()
+	if own := env.Cluster.State(); own.Version >= c.State.Version { // otherwise the coordinator's copy is newer
+		c.State = own
+	}
 	return c
 }
 

@@ -68,7 +68,7 @@ func (w *World) decide(c *coordinator) {
 	}
 }
 
-// confirms models Raft's VerifyLeader.
+// confirms reports whether a majority confirms that c is the leader.
 func (w *World) confirms(c *coordinator) bool { return w.leader == c && w.majority(c.id) }
 
 func (w *World) commit(c *coordinator, cmds []raftfsm.Command) {

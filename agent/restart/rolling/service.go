@@ -57,9 +57,15 @@ func (s *service) Routes(mux *http.ServeMux) {
 	})
 }
 
-func (s *service) progress(context.Context) (api.Rolling, error) {
+func (s *service) progress(ctx context.Context) (api.Rolling, error) {
 	state := s.env.Cluster.State()
-	return api.RollingOf(&state), nil
+	if r := api.RollingOf(&state); r.State == api.RollingRunning {
+		return r, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, rpc.StatusTimeout)
+	defer cancel()
+	state, err := s.env.Cluster.LatestState(ctx) // this node may not know that another restart has begun
+	return api.RollingOf(&state), err
 }
 
 // begin records a plan as running. The request can be repeated.
@@ -86,11 +92,13 @@ func (s *service) begin(ctx context.Context, plan api.Rolling) (api.Rolling, err
 	})
 }
 
+// cancelTimeout is shorter than the client's timeout, so that the client learns of a missing quorum.
+const cancelTimeout = 4 * time.Second
+
 // cancel prevents further steps. A restart of one node or a switchover that has begun is completed.
 func (s *service) cancel(ctx context.Context, ask api.CancelRolling) (api.Rolling, error) {
-	if _, err := s.env.Cluster.LatestState(ctx); err != nil { // a node that is cut off may not know that a restart has begun
-		return api.Rolling{}, err
-	}
+	ctx, cancel := context.WithTimeout(ctx, cancelTimeout)
+	defer cancel()
 	return s.update(ctx, "was cancelled by "+ask.By, func(r *api.Rolling) error {
 		if r.State == api.RollingRunning || r.State == api.RollingFailed {
 			r.State, r.Doing = api.RollingCancelled, ""
