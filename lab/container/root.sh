@@ -11,8 +11,8 @@ if [[ $flavor == mariadb ]]; then
 	sed -i 's/^bind-address.*/skip-name-resolve/' "$root/etc/mysql/mariadb.conf.d/50-server.cnf"
 else
 	rm -rf "$root"/usr/{bin,sbin}/{maria,mysql,aria,myisam}* "$root/etc/mysql"
-	mkdir -p "$root$deps" "$root/etc/mysql/conf.d" "$root/var/lib/mysql-files"
-	cp -a "$deps/mysql-8.4" "$root$deps" # its programs contain this path
+	mkdir -p "$root/opt" "$root/etc/mysql/conf.d" "$root/var/lib/mysql-files"
+	cp -a "$deps/mysql-8.4" "$root/opt/mysql"
 	chmod 1777 "$root/var/lib/mysql"
 	printf '%s\n' '[mysqld]' host-cache-size=0 skip-name-resolve datadir=/var/lib/mysql socket=/var/run/mysqld/mysqld.sock \
 		secure-file-priv=/var/lib/mysql-files user=mysql pid-file=/var/run/mysqld/mysqld.pid \

@@ -58,7 +58,7 @@ make_image() {
 	local root=$dir/root
 	"$(dirname "$0")/root.sh" "$root" "$flavor" "$deps/debian-mariadb/root" "$deps"
 	tar -C "$root" -c . | podman import -q -c 'VOLUME /var/lib/mysql' -c 'ENTRYPOINT ["docker-entrypoint.sh"]' -c 'CMD ["mysqld"]' \
-		-c "ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin:$deps/mysql-8.4/bin" - "$SERVER_IMAGE" >/dev/null
+		-c "ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin:/opt/mysql/bin" - "$SERVER_IMAGE" >/dev/null
 	rm -rf "$root"
 }
 

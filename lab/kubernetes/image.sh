@@ -47,7 +47,7 @@ base)
 	;;
 load)
 	install -D "$4" "$work/root$(instruction 'COPY ha')"
-	settings=$(jq -n --arg variables "PATH=/usr/local/bin:/usr/sbin:/usr/bin:$deps/mysql-8.4/bin $(instruction ENV)" \
+	settings=$(jq -n --arg variables "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/opt/mysql/bin $(instruction ENV)" \
 		--arg User "$(instruction USER | tail -n 1)" --arg StopSignal "$(instruction STOPSIGNAL)" --arg volume "$(instruction VOLUME)" \
 		--argjson Entrypoint "$(instruction ENTRYPOINT)" --argjson Cmd "$(instruction CMD)" \
 		'{Env: [$variables | splits(" +")], $User, $StopSignal, $Entrypoint, $Cmd, Volumes: {($volume): {}}}')
