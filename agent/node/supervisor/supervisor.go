@@ -242,7 +242,9 @@ func (s *Supervisor) Run(ctx context.Context) error {
 			s.waitFor(ctx, nil, ManualStartEvery)
 			_, _ = s.md.Adopt(ctx)
 		case !s.mayStart():
-			s.waitFor(ctx, nil, 0)
+			if woken := s.waitFor(ctx, nil, ManualStartEvery); !woken {
+				s.findFormerPrimary(ctx)
+			}
 		case fails > 0 && !s.orderedUp():
 			if woken := s.waitFor(ctx, nil, wait.Backoff(fails, restartFirst, restartMax)); woken && !s.orderedUp() || s.cfg.InMaintenance() || !s.mayStart() {
 				continue // check again whether it may start
@@ -258,19 +260,26 @@ func (s *Supervisor) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// waitFor waits for a signal on s.wake or ch, for at most d (0 means no limit). It returns true for s.wake only.
-func (s *Supervisor) waitFor(ctx context.Context, ch <-chan struct{}, d time.Duration) bool {
-	var after <-chan time.Time
-	if d > 0 {
-		t := time.NewTimer(d)
-		defer t.Stop()
-		after = t.C
+// findFormerPrimary notices if an operator or the init system has started a former primary that waits for an order.
+// An unknown process would be neither fenced nor sealed, and that order might never come.
+func (s *Supervisor) findFormerPrimary(ctx context.Context) {
+	s.mu.Lock()
+	waits := !s.held && !s.down
+	s.mu.Unlock()
+	if waits && ctx.Err() == nil {
+		ctx, cancel := context.WithTimeout(ctx, AdoptTimeout)
+		defer cancel()
+		_, _ = s.md.Adopt(ctx) // Run connects to it, and reports any error
 	}
+}
+
+// waitFor waits for a signal on s.wake or ch, for at most d. It returns true for s.wake only.
+func (s *Supervisor) waitFor(ctx context.Context, ch <-chan struct{}, d time.Duration) bool {
 	select {
 	case <-s.wake:
 		return true
 	case <-ch:
-	case <-after:
+	case <-time.After(d):
 	case <-ctx.Done():
 	}
 	return false

@@ -1,13 +1,16 @@
 package supervisor
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ha/agent/node/lease"
+	"ha/agent/node/mysqld"
 	"ha/raftfsm"
 )
 
@@ -111,4 +114,38 @@ func TestKillsSurviveARestart(t *testing.T) {
 	if got := openKillLog(k.dir, k.log).queue; len(got) != 2 || got[0].text != "first" || got[1].text != "second" {
 		t.Errorf("got %v", got)
 	}
+}
+
+// lateServer is a mysqld that something else starts. Like a real one, it is unknown until it is adopted.
+type lateServer struct {
+	mysqld.Lifecycle
+	mysqld.Process
+	started time.Time
+	adopted context.CancelFunc
+}
+
+func (lateServer) Alive() bool { return false }
+
+func (s lateServer) Adopt(context.Context) (bool, error) {
+	found := time.Now().After(s.started)
+	if found {
+		s.adopted()
+	}
+	return found, nil
+}
+
+func TestFormerPrimaryThatIsStartedByHandIsAdopted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tokens, err := lease.OpenTokens(t.TempDir())
+		must(t, err)
+		t.Cleanup(func() { must(t, tokens.Close()) })
+		must(t, tokens.SetRole(raftfsm.Token{}, lease.RolePrimary))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute+2*ManualStartEvery)
+		defer cancel()
+		server := lateServer{started: time.Now().Add(time.Minute), adopted: cancel}
+		s := New(Config{Server: Server{Lifecycle: server, Process: server}, Tokens: tokens, DataDir: t.TempDir(), InMaintenance: func() bool { return false }})
+		if err := s.Run(ctx); !errors.Is(err, context.Canceled) {
+			t.Errorf("it was not adopted: %v", err)
+		}
+	})
 }
