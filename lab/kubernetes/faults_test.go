@@ -110,8 +110,9 @@ func (r *release) loseNodeAndDrain() {
 	r.underLoad(func() {
 		defer r.run("ip link set " + node + " up")
 		cut := time.Now()
-		// Kubernetes itself needs at least 40 s to notice the loss.
-		r.run("ip link set " + node + " down; kubectl wait pdb/db --for=jsonpath={.status.disruptionsAllowed}=0 --timeout=20s")
+		// Kubernetes itself needs at least 40 s to notice the loss, so the lost pod is the last one that counts as healthy.
+		// disruptionsAllowed is 0 earlier, but an unready pod may be evicted as long as enough others are ready.
+		r.run("ip link set " + node + " down; kubectl wait pdb/db --for=jsonpath={.status.currentHealthy}=1 --timeout=20s")
 		r.Logf("the budget refused drains %.1f s after the loss of %s", time.Since(cut).Seconds(), name)
 		for _, other := range nodesExcept(node) {
 			r.checkDrainIsRefused(other)
