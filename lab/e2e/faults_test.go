@@ -557,6 +557,19 @@ var faults = []fault{
 		e.wait(time.Until(at.Add(3 * time.Second))) // before the lease is over
 		e.endLoser(st.Primary, args)
 	}, maybe},
+	{"mysqld of the primary killed, and the failover needs the seal of an unmanaged one", func(e *e2e, st api.Status) {
+		var thaw []func()
+		for _, n := range st.Nodes {
+			if n.Name != st.Primary {
+				thaw = append(thaw, e.frozen(n.Name, "agent"))
+			}
+		}
+		defer thaw[1]()
+		e.restarted(st.Primary, time.Second)
+		e.wait(2 * time.Second)
+		thaw[0]()
+		e.grow(50)
+	}, maybe},
 	{"mysqld of the primary dies again and again", func(e *e2e, st api.Status) {
 		at := time.Now()
 		for range 50 { // ten seconds
@@ -662,6 +675,7 @@ func (e *e2e) restarted(node string, after time.Duration) (args []string) {
 		e.Fatal(err)
 	}
 	args = strings.Split(strings.TrimRight(string(text), "\x00"), "\x00")
+	args = slices.DeleteFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--init-file=") }) // the agent has removed that file
 	e.kill(node, sandbox.KillMysqld)
 	e.wait(after)
 	unmanaged := exec.Command(args[0], args[1:]...)
@@ -725,7 +739,7 @@ func (e *e2e) settings(st api.Status) {
 }
 
 // quickFaults selects the default sample, with faults of each kind. make suite NAME=faults runs all of them.
-const quickFaults = "^mysqld of the primary frozen|until another took over|one after 1 s|others purged|errant|account dropped|threads stopped by hand|switched off by hand|ack is dropped|commits wait"
+const quickFaults = "^mysqld of the primary frozen|until another took over|starts after 1 s|needs the seal|others purged|errant|account dropped|threads stopped by hand|switched off by hand|ack is dropped|commits wait"
 
 // replicasOnly matches the faults that require the replicas' servers to be the only ackers.
 var replicasOnly = regexp.MustCompile("^an ack is dropped|^switchover while commits wait")
