@@ -84,6 +84,9 @@ func runRestart(c *cli.Context) error {
 	ctx, cancel := context.WithTimeout(c.Context, limit)
 	defer cancel()
 	last, addr, err := fetchRolling(ctx, client)
+	for end := time.Now().Add(pollTimeout); coded.ExitCode(err) == coded.ExitNoQuorum && time.Now().Before(end) && wait.Sleep(ctx, mysqldEvery); {
+		last, addr, err = fetchRolling(ctx, client) // an election may be in progress
+	}
 	switch {
 	case coded.ExitCode(err) == coded.ExitNoQuorum:
 		return err

@@ -34,7 +34,8 @@ const (
 	restartPoll = 300 * time.Millisecond
 )
 
-// Survey asks every member's agent for its report and whether it is stopping its mysqld.
+// Survey asks every member's agent for its report and whether it is stopping its mysqld. It returns the coordinator's
+// state if that is ahead of this node's.
 func Survey(ctx context.Context, env *component.Env) Cluster {
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
@@ -52,16 +53,21 @@ func Survey(ctx context.Context, env *component.Env) Cluster {
 			mu.Lock()
 			defer mu.Unlock()
 			c.Reports[m.ID], c.Stopping[m.ID] = self.Report, stopping.Stopping
-			if self.Leader == self.Node && self.State.Version > c.State.Version {
+			if self.Leader == self.Node && newer(&self.State, &c.State) {
 				c.State = self.State
 			}
 		})
 	}
 	wg.Wait()
-	if own := env.Cluster.State(); own.Version >= c.State.Version { // otherwise the coordinator's copy is newer
+	if own := env.Cluster.State(); !newer(&c.State, &own) {
 		c.State = own
 	}
 	return c
+}
+
+// newer reports whether the state a has a change that matters to a restart and that b lacks.
+func newer(a, b *raftfsm.State) bool {
+	return a.Version > b.Version || a.SharedRecord(api.RollingRecord).Index > b.SharedRecord(api.RollingRecord).Index
 }
 
 // validate refuses a restart if the running mysqld would not start again.

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// arrivalTimeout limits the wait for a change to reach this host. It is shorter than the client's wait for a step.
+	// arrivalTimeout limits making a change and waiting for it here. It is shorter than the client's wait for a step.
 	arrivalTimeout = 4 * time.Second
 	arrivalPoll    = 20 * time.Millisecond
 )
@@ -25,6 +25,8 @@ func (s *Service) reseal(ctx context.Context, do string, next wire.Secrets) erro
 	if do != api.SecretEnd {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, arrivalTimeout)
+	defer cancel()
 	state := s.Cluster.State()
 	for _, name := range settings.Names(&state) {
 		err := s.Cluster.WriteSharedRecord(ctx, settings.Key(name), func(text string) (string, error) { return settings.Reseal(text, s.now, next) })
@@ -32,8 +34,6 @@ func (s *Service) reseal(ctx context.Context, do string, next wire.Secrets) erro
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, arrivalTimeout)
-	defer cancel()
 	for slices.ContainsFunc(s.localSettings(), func(l settings.Section) bool { return l.Opens(s.now) && !l.Opens(next) }) {
 		if !wait.Sleep(ctx, arrivalPoll) {
 			return errors.New("they were not saved on this host in time")

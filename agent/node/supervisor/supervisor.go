@@ -203,6 +203,9 @@ func (s *Supervisor) Adopt(ctx context.Context) {
 	}
 	s.change(func() {
 		s.up, s.err = found && err == nil, err
+		if s.up && !s.stopping {
+			s.ordered = false // the order must not also allow the start after the next crash
+		}
 		if s.up || found && s.upSince == 0 {
 			s.upSince = s.clock.Boottime()
 		}
