@@ -521,6 +521,7 @@ func (w *World) fate(kind, op string, id raftfsm.NodeID) (f fate) {
 	})
 	if f != (fate{}) {
 		w.tracef("  %s %s %s: %+v", kind, op, id, f)
+		w.delayedUntil = max(w.delayedUntil, w.now+f.late+f.again)
 	}
 	return f
 }

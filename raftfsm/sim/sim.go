@@ -219,6 +219,12 @@ func (w *World) operate() {
 // upgrade checks L3: an agent that is down for less than its lease does not affect clients.
 func (s *Sim) upgrade() error {
 	w := s.World
+	if w.delayedUntil > w.now { // a late seal would be a second fault: it can stop the only acker
+		w.Run(w.delayedUntil - w.now)
+		if err := s.settle("after the last delayed message", 30000); err != nil {
+			return err
+		}
+	}
 	id := w.machine.State.Primary
 	if w.chance(50) {
 		id = w.order[w.rng.IntN(len(w.order))]

@@ -64,8 +64,9 @@ type World struct {
 
 	triggers       []*trigger
 	traps          []*trap
-	writing        bool // the next write is non-transactional
-	loseAcks       bool // in scripts: acknowledgements are dropped
+	delayedUntil   int64 // when the last message that a trap has delayed arrives
+	writing        bool  // the next write is non-transactional
+	loseAcks       bool  // in scripts: acknowledgements are dropped
 	polls          int
 	healed         bool // the schedule is over
 	promotedAt     int64
