@@ -67,3 +67,27 @@ func TestResealWaitsForThisHost(t *testing.T) {
 		})
 	}
 }
+
+// leaderless is a cluster that never commits a change.
+type leaderless struct{ follower }
+
+func (*leaderless) WriteSharedRecord(ctx context.Context, _ string, _ func(string) (string, error)) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestResealGivesUpWithoutACoordinator(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		cluster := &leaderless{}
+		cluster.text.Store("{}")
+		s := &Service{Env: &component.Env{Cluster: cluster}}
+
+		began := time.Now()
+		err := s.reseal(ctx, api.SecretEnd, wire.Secrets{Uses: "new"})
+		if took := time.Since(began); err == nil || took != arrivalTimeout {
+			t.Errorf("%v after %v, want an error after %v", err, took, arrivalTimeout)
+		}
+	})
+}

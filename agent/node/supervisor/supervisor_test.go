@@ -149,3 +149,29 @@ func TestFormerPrimaryThatIsStartedByHandIsAdopted(t *testing.T) {
 		}
 	})
 }
+
+// runningServer is a mysqld that is up and accepts the agent's connections.
+type runningServer struct {
+	mysqld.Lifecycle
+	mysqld.Process
+	mysqld.Primary
+}
+
+func (runningServer) Adopt(context.Context) (bool, error)   { return true, nil }
+func (runningServer) KillOwnSessions(context.Context) error { return nil }
+func (runningServer) PID() int                              { return 1 }
+
+func TestAdoptUsesUpTheOrderToStart(t *testing.T) {
+	for _, restarting := range []bool{false, true} {
+		var server runningServer
+		s := New(Config{
+			Server:  Server{Lifecycle: server, Process: server, Primary: server},
+			DataDir: t.TempDir(), Clock: fixedClock(time.Hour), Log: slog.New(slog.DiscardHandler), OnAdopt: func() {},
+		})
+		s.ordered, s.stopping = true, restarting
+		s.Adopt(t.Context())
+		if s.orderedUp() != restarting {
+			t.Errorf("restarting %t: the order remains: %t", restarting, s.orderedUp())
+		}
+	}
+}
