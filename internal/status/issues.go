@@ -458,7 +458,11 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 		b.notReplicating(m, next, "it cannot apply a transaction: "+rep.SQLError)
 	case b.State.PrimaryUUID != "" && rep.SourceUUID != "" && rep.SourceUUID != b.State.PrimaryUUID:
 		b.notReplicating(m, waitAdvice("wait: the coordinator will set its source to "+b.primary.Name), "its source is "+rep.SourceHost+":"+strconv.Itoa(rep.SourcePort))
-	case !rep.IORunning && rep.IOWanted && rep.IOError == "" && rep.SQLRunning: // the I/O thread restarts whenever acknowledgements are enabled
+	case !rep.IORunning && rep.IOWanted && rep.IOError == "" && rep.SQLRunning:
+		// Entering the ack set restarts a working I/O thread. Any other restart may only have cleared its error.
+		if !b.State.IsAcker(m.ID) || b.View.Node(m.ID).Detached >= b.State.Policy.AckerGone {
+			b.degraded = true
+		}
 		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: the replica is connecting to the primary"), "%s is connecting to %s", m.Name, b.primary.Name)
 	case !rep.IORunning:
 		b.notReplicating(m, b.adviceFor(receiveAdvice, rep.Decoded().IODetail, m.Name, ""), "it does not receive transactions"+Colon(rep.IOError))

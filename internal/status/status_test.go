@@ -512,6 +512,27 @@ func TestReplicaThatConnects(t *testing.T) {
 	}
 }
 
+// Leaving the ack set restarts the I/O thread too. That clears its error, but repairs nothing.
+func TestRestartedReceiverIsNotYetHealthy(t *testing.T) {
+	for name, change := range map[string]func(*Input){
+		"leaving the ack set": func(in *Input) {
+			in.View = viewOf(in.Reports)
+			in.View.Node("a3").Detached = in.State.Policy.AckerGone
+		},
+		"outside the ack set": func(in *Input) { in.State.Ackers = in.State.Ackers[:1] },
+	} {
+		for running, want := range map[bool]api.Health{true: api.HealthOK, false: api.HealthDegraded} {
+			st := statusOf(func(in *Input) {
+				change(in)
+				in.Reports["a3"].Report.Replica.IORunning = running
+			})
+			if st.Health != want {
+				t.Errorf("%s, receiver running %t: %s, %+v", name, running, st.Health, st.Issues)
+			}
+		}
+	}
+}
+
 // A replica outside a full ack set is no issue.
 func TestStatusOfASpare(t *testing.T) {
 	for _, limited := range []bool{true, false} {
