@@ -465,7 +465,11 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 		}
 		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: the replica is connecting to the primary"), "%s is connecting to %s", m.Name, b.primary.Name)
 	case !rep.IORunning:
-		b.notReplicating(m, b.adviceFor(receiveAdvice, rep.Decoded().IODetail, m.Name, ""), "it does not receive transactions"+Colon(rep.IOError))
+		next := waitAdvice("wait: the coordinator will start its replication threads")
+		if rep.IOError != "" {
+			next = b.adviceFor(receiveAdvice, rep.Decoded().IODetail, m.Name, "")
+		}
+		b.notReplicating(m, next, "it does not receive transactions"+Colon(rep.IOError))
 	case !rep.SQLRunning && r.SourceOn:
 		b.notReplicating(m, waitAdvice("wait: a former primary starts to apply within seconds"), "its replication SQL thread is stopped")
 	case !rep.SQLRunning:

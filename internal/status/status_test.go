@@ -533,6 +533,21 @@ func TestRestartedReceiverIsNotYetHealthy(t *testing.T) {
 	}
 }
 
+// mysqld starts without its replication threads. That is part of a planned restart, and no fault of the network.
+func TestReceiverThatIsNotStartedYet(t *testing.T) {
+	for ioError, planned := range map[string]bool{"": true, "13117 Fatal error": false} {
+		st := statusOf(func(in *Input) {
+			r := in.Reports["a3"].Report
+			r.Restart = raftfsm.Restarted
+			r.Replica.IORunning, r.Replica.IOWanted, r.Replica.SQLRunning, r.Replica.IOError = false, false, false, ioError
+		})
+		i := slices.IndexFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeNotReplicating })
+		if i < 0 || st.InProgress(st.Issues[i]) != planned || st.Health != api.HealthDegraded {
+			t.Errorf("error %q: %s, %+v, progress %+v", ioError, st.Health, st.Issues, st.Progress)
+		}
+	}
+}
+
 // A replica outside a full ack set is no issue.
 func TestStatusOfASpare(t *testing.T) {
 	for _, limited := range []bool{true, false} {
