@@ -54,8 +54,8 @@ quick: ## run the tests that need no server (2 minutes)
 test: deps-tests ## run the linters and the tests, on real servers too (15 minutes)
 	@scripts/test.sh --background $(MORE_IN_BACKGROUND:%=%,)virtual,check smoke unit real $(MORE_STAGES)
 
-test-all: deps-ci deps-benchmarks build-macos ## also run what CI runs, all end-to-end tests, and each benchmark briefly (2 hours or more)
-	@scripts/test.sh --background virtual_all,check,virtual_race unit real slow race_all lab versions mysql_80 e2e rolling worlds chaos benchmarks; \
+test-all: deps-ci deps-benchmarks build-macos ## also run what CI runs, all end-to-end tests, and each benchmark briefly (3 hours or more)
+	@scripts/test.sh --background virtual_all,check unit real slow race_all virtual_race lab versions mysql_80 e2e rolling worlds chaos benchmarks; \
 	status=$$?; echo '== left out; run them with make suite NAME='; $(call list,,lab/suites.mk) | grep -v '^  e2e '; exit $$status
 
 check: deps ## run gofmt, go vet and golangci-lint, and check the generated pages
