@@ -175,6 +175,10 @@ func (b *statusBuilder) nodeStalled(code string, m raftfsm.Member) string {
 		return "see the log of the agent on " + m.Name + ": " + failing
 	case (code == coded.CodeErrant || code == coded.CodeRebuild || code == coded.CodeGTIDReset) && !copying && b.View.Subject == m.ID:
 		return "no rebuild has started yet, because " + b.Doing
+	case code == coded.CodeNotReplicating && n.Report.ClusterOnDisk != "" && n.Report.ClusterOnDisk != b.State.Cluster:
+		return "check the datadir of " + m.Name + ": it holds the data of another cluster. To replace them: ha rebuild --node " + m.Name + " --from best"
+	case code == coded.CodeNotReplicating && b.serving && b.report != nil && !raftfsm.ErrantOf(&b.State, b.View, m.ID).IsEmpty():
+		return "see " + coded.CodeErrant + ": replication is not started on a server with errant transactions"
 	case code != coded.CodeNotAcking:
 	case acker && n.Detached >= attachTimeout:
 		return "see the log of the agent on " + m.Name + ", and check whether " + b.primary.Name + " accepts its connection: it has not acknowledged for " + seconds(n.Detached)

@@ -62,7 +62,7 @@ func receiveAdvice(fl flavor.Flavor) map[raftfsm.ErrorClass]advice {
 		raftfsm.ClassAheadOfSource:      {rebuild: true, text: "NODE will be rebuilt automatically; if no rebuild starts: ha rebuild --node NODE --from best"},
 		raftfsm.ClassPasswordExpired:    {text: "on SOURCE: ALTER USER ... PASSWORD EXPIRE NEVER for the replication account (default_password_lifetime must not apply to it)"},
 		raftfsm.ClassAccountLocked:      {wait: true, text: "wait: ha will unlock the replication account on SOURCE; if this persists, run ALTER USER ... ACCOUNT UNLOCK there"},
-		raftfsm.ClassTooManyConnections: {text: "raise max_connections or max_user_connections on SOURCE, or close connections there"},
+		raftfsm.ClassTooManyConnections: {text: "raise max_connections or max_user_connections on SOURCE, or close connections there; if the error names a limit of the account, remove it with ALTER USER"},
 		raftfsm.ClassTLS:                {text: "check the TLS settings of both servers (SHOW VARIABLES LIKE 'ssl%'; tls_version, dates and names of the certificates): SOURCE must support TLS"},
 		raftfsm.ClassLoginDenied:        {wait: true, text: "wait: the coordinator will set a new password for the replication account; if this persists, find out who else changes accounts on SOURCE"},
 		raftfsm.ClassHostBlocked:        {text: fl.UnblockHosts() + " on SOURCE"},

@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/coded/codes"
-	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
 
@@ -317,8 +315,8 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	b.problemIssues(m, r)
 	if m.Witness {
 		b.witnessPortIssue(m)
-		if c := r.Replica; m.KeepsLog && b.serving && c != nil && !c.IORunning && c.IOError != "" {
-			b.notReplicating(m, advice{text: "see the log of the agent on " + m.Name}, c.IOError)
+		if m.KeepsLog && b.serving && r.Replica != nil && !b.receiverWorks(r) {
+			b.receiverIssue(m, r.Replica)
 		}
 		return
 	}
@@ -415,113 +413,4 @@ func (b *statusBuilder) lastPrimary() raftfsm.NodeID {
 		return ""
 	}
 	return id
-}
-
-func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
-	if !r.ReadOnly && !r.SuperReadOnly {
-		b.degraded = true
-		b.issue(api.Critical, coded.CodeWritable, m.Name, "",
-			"%s is not the primary and its mysqld is writable", m.Name)
-	}
-	if b.State.RowsDiffer(m.ID) && raftfsm.HasProblem(r, coded.CodeUnverified) { // it will not acknowledge until it is repaired
-		b.degraded = true
-	}
-	if b.report != nil && b.serving {
-		if errant := raftfsm.ErrantOf(&b.State, b.View, m.ID); !errant.IsEmpty() {
-			b.degraded = true
-			next := ""
-			if !b.State.Policy.RebuildDiverged {
-				next = "inspect the transactions, then rebuild the node: ha rebuild --node " + m.Name + " --from best"
-			}
-			b.issue(api.Warning, coded.CodeErrant, m.Name, next,
-				"%s has %s that %s lacks: %s%s", m.Name, Plural(int(errant.Count()), "transaction", "transactions"), b.primary.Name, errant, b.errantCause(errant, r))
-		}
-	}
-	rep, log := r.Replica, "see mysqld's error log on "+m.Name
-	switch no := raftfsm.NotProvisioned(&b.State, b.View, m.ID); {
-	case no.Code != "":
-		b.degraded = true
-		b.issue(api.Warning, coded.CodeNotFilled, m.Name, provisionAdvice(b.serverFlavor(), no.Code, m.Name, b.primary.Name),
-			"%s is empty and cannot be provisioned: the binary logs of %s do not contain all the data, and cloning is not possible: %s", m.Name, b.primary.Name, no.Text)
-	case rep == nil || rep.SQLError == "" && !b.serving:
-		// Without a primary there is nothing to replicate from.
-		if b.serving {
-			b.notReplicating(m, waitAdvice("wait: the coordinator will set its source to "+b.primary.Name), "it has no replication source")
-		}
-	case rep.SQLError != "":
-		next := b.adviceFor(applyAdvice, rep.Decoded().SQLClass, m.Name, "")
-		if b.impasse != nil && next.rebuild {
-			next = advice{text: "repair the rows or tables mentioned in the error on " + m.Name + ". Do not rebuild it now: it may have the only copy of the last transactions"}
-		} else if p := b.State.Policy; b.serving && p.RebuildDiverged && p.RebuildBroken > 0 {
-			next.text += "; if replication stays stopped for " + p.RebuildBroken.String() + ", the replica is rebuilt from a healthy node (rebuild_broken)"
-		}
-		b.notReplicating(m, next, "it cannot apply a transaction: "+rep.SQLError)
-	case b.State.PrimaryUUID != "" && rep.SourceUUID != "" && rep.SourceUUID != b.State.PrimaryUUID:
-		b.notReplicating(m, waitAdvice("wait: the coordinator will set its source to "+b.primary.Name), "its source is "+rep.SourceHost+":"+strconv.Itoa(rep.SourcePort))
-	case !rep.IORunning && rep.IOWanted && rep.IOError == "" && rep.SQLRunning:
-		// Entering the ack set restarts a working I/O thread. Any other restart may only have cleared its error.
-		if !b.State.IsAcker(m.ID) || b.View.Node(m.ID).Detached >= b.State.Policy.AckerGone {
-			b.degraded = true
-		}
-		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: the replica is connecting to the primary"), "%s is connecting to %s", m.Name, b.primary.Name)
-	case !rep.IORunning:
-		next := waitAdvice("wait: the coordinator will start its replication threads")
-		if rep.IOError != "" {
-			next = b.adviceFor(receiveAdvice, rep.Decoded().IODetail, m.Name, "")
-		}
-		b.notReplicating(m, next, "it does not receive transactions"+Colon(rep.IOError))
-	case !rep.SQLRunning && r.SourceOn:
-		b.notReplicating(m, waitAdvice("wait: a former primary starts to apply within seconds"), "its replication SQL thread is stopped")
-	case !rep.SQLRunning:
-		b.notReplicating(m, advice{text: log}, "its replication SQL thread is stopped")
-	default:
-		b.ackerIssues(m, rep)
-	}
-}
-
-// errantCause returns a sentence on the likely origin of a replica's errant transactions, or "". It applies only to
-// servers with GTID domains, whose administrators can write while they are read-only.
-func (b *statusBuilder) errantCause(errant gtid.Set, r *raftfsm.Report) string {
-	switch {
-	case len(errant.Latest()) == 0:
-		return ""
-	case raftfsm.MayBeAcknowledged(&b.State, b.View, errant):
-		return ". They may be acknowledged commits of a former primary that were lost in a failover"
-	case errant.Equal(errant.Only(r.ServerUUID)):
-		return ". The usual cause is a write by an account that ignores read_only"
-	}
-	return ""
-}
-
-func (b *statusBuilder) notReplicating(m raftfsm.Member, next advice, why string) {
-	b.degraded = true
-	b.advisedIssue(api.Warning, coded.CodeNotReplicating, m.Name, next, "%s does not replicate: %s", m.Name, why)
-}
-
-// ackerIssues adds the lag and acknowledgement issues of a working replica.
-func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport) {
-	limit := cmp.Or(b.State.Policy.MaxAckerLag, raftfsm.DefaultPolicy().MaxAckerLag)
-	late := m.Follower && raftfsm.HasProblem(b.Reports[m.ID].Report, coded.CodeDelay)
-	switch apply := b.Reports[m.ID].Applying; {
-	case late: // the replica is delayed on purpose, so its lag is not an issue
-	case apply.StalledFor >= raftfsm.StalledAfter:
-		b.issue(api.Warning, coded.CodeStands, m.Name, "",
-			"%s has applied nothing for %s, and %s", m.Name, seconds(apply.StalledFor), Plural(int(apply.Backlog), "received transaction waits", "received transactions wait"))
-	case rep.Lag > limit:
-		b.issue(api.Warning, coded.CodeLag, m.Name, "", "%s lags by %s%s", m.Name, seconds(rep.Lag), Colon(apply.BacklogText()))
-	}
-	_, acker := b.State.Acker(m.ID)
-	switch {
-	case b.external != nil || b.report == nil || b.State.KPolicy() == 0 || m.Follower || raftfsm.Spare(&b.State, b.View, m.ID):
-	case !acker:
-		next := ""
-		if no := raftfsm.Fitness(&b.State, b.View, m.ID, raftfsm.UseAck); no.Code != "" {
-			next = "see " + no.Code + ": " + no.Text
-		} else if raftfsm.Avoided(&b.State, b.View, m.ID, raftfsm.UseAck) {
-			next = "see the node's other issues: because of them, it joins the ack set only while there are too few healthy replicas"
-		}
-		b.issue(api.Info, coded.CodeNotAcking, m.Name, next, "%s replicates but is not in the ack set", m.Name)
-	case !b.attached(m.ID):
-		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: the replica is connecting to the primary"), "%s is in the ack set but is not acknowledging", m.Name)
-	}
 }

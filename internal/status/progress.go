@@ -177,7 +177,7 @@ func (b *statusBuilder) progress() (out []api.Progress) {
 		}
 		for _, i := range issues {
 			p.Codes = append(p.Codes, i.Code)
-			if !slices.Contains(minorSigns, i.Code) {
+			if !b.isMinorSign(i) {
 				parts = append(parts, i.Text)
 			}
 		}
@@ -188,5 +188,15 @@ func (b *statusBuilder) progress() (out []api.Progress) {
 	return out
 }
 
-// minorSigns are the issues that add nothing to the description of a node's work.
-var minorSigns = []string{coded.CodeStopped, coded.CodeLeftFirst, coded.CodeJoining, coded.CodeNodeDown, coded.CodeAgentDown, coded.CodeMysqldDown, coded.CodeNotReplicating}
+// isMinorSign reports whether an issue adds nothing to the description of a node's work.
+func (b *statusBuilder) isMinorSign(i api.Issue) bool {
+	switch i.Code {
+	case coded.CodeStopped, coded.CodeLeftFirst, coded.CodeJoining, coded.CodeNodeDown, coded.CodeAgentDown, coded.CodeMysqldDown:
+		return true
+	case coded.CodeNotReplicating: // an error may have a cause other than the work
+		m, _ := b.State.MemberByName(i.Node)
+		r := b.Reports[m.ID].Report
+		return r == nil || r.Replica == nil || r.Replica.IOError == ""
+	}
+	return false
+}

@@ -1,0 +1,75 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+// One of two replicas has a fault without an error, while the other could take over.
+func TestReplicaFaultsWithoutAnError(t *testing.T) {
+	type change func(*Input, *raftfsm.Report)
+	silent := func(_ *Input, r *raftfsm.Report) { r.Replica.Silence = time.Minute }
+	behind := func(in *Input, _ *raftfsm.Report) {
+		all := gtid.MustParse(uuid1 + ":1-90000")
+		in.Reports["a1"].Report.Executed, in.Reports["a2"].Report.Executed = all, all
+	}
+	witness := func(in *Input, _ *raftfsm.Report) {
+		in.State.Members[2].Witness, in.State.Members[2].KeepsLog = true, true
+	}
+	reconnects := func(in *Input, r *raftfsm.Report) { in.State.Ackers, r.Replica.IORunning = in.State.Ackers[:1], false }
+	noReceiver := func(_ *Input, r *raftfsm.Report) { r.Replica.IORunning, r.Replica.IOWanted = false, false }
+	noApplier := func(_ *Input, r *raftfsm.Report) { r.Replica.SQLRunning = false }
+	foreign := func(_ *Input, r *raftfsm.Report) { r.ClusterOnDisk = "other" }
+	errant := func(in *Input, r *raftfsm.Report) {
+		r.Executed = gtid.MustParse(uuid1 + ":1-10," + uuid3 + ":1")
+		in.View.Node("a3").ReportAge = time.Second
+	}
+	stalled := func(in *Input, _ *raftfsm.Report) {
+		seen := in.Reports["a3"]
+		seen.StalledFor, seen.Backlog = raftfsm.ProgressLimit, 500
+		in.Reports["a3"] = seen
+	}
+	for name, c := range map[string]struct {
+		changes    []change
+		code, next string // without a code, the cluster is ok
+	}{
+		"nothing to receive":     {[]change{silent}, "", ""},
+		"still receiving":        {[]change{behind}, "", ""},
+		"silent receiver":        {[]change{silent, behind}, coded.CodeNotReplicating, "disk"},
+		"silent witness":         {[]change{witness, silent, behind}, coded.CodeNotReplicating, "disk"},
+		"reconnecting witness":   {[]change{witness, reconnects}, coded.CodeNotAcking, "wait"},
+		"stalled applier":        {[]change{stalled}, coded.CodeStands, "PROCESSLIST"},
+		"stopped applier":        {[]change{noApplier}, coded.CodeNotReplicating, "will start"},
+		"errant transactions":    {[]change{noReceiver, errant}, coded.CodeNotReplicating, coded.CodeErrant},
+		"another cluster's data": {[]change{noReceiver, foreign}, coded.CodeNotReplicating, "ha rebuild"},
+	} {
+		st := statusOf(func(in *Input) {
+			in.View = viewOf(in.Reports)
+			for _, change := range c.changes {
+				change(in, in.Reports["a3"].Report)
+			}
+		})
+		found := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == c.code && strings.Contains(i.Next, c.next) })
+		if ok := c.code == ""; (st.Health == api.HealthOK) != ok || !ok && !found {
+			t.Errorf("%s: %s, %+v", name, st.Health, st.Issues)
+		}
+	}
+}
+
+func TestProgressShowsReceiverError(t *testing.T) {
+	st := statusOf(func(in *Input) {
+		r := in.Reports["a3"].Report
+		r.Restart, r.Replica.IORunning, r.Replica.IOError = raftfsm.Restarted, false, "1045 Access denied"
+	})
+	if !strings.Contains(fmt.Sprint(st.Progress), "Access denied") {
+		t.Errorf("progress: %+v", st.Progress)
+	}
+}
