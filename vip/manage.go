@@ -92,6 +92,9 @@ func (m *Manager) leaseExpired(a *address) bool { return m.cfg.Boottime() >= a.o
 // begin adds a virtual IP that has just been assigned to this host. If the cluster has never used the address,
 // begin instead starts probing whether another host uses it.
 func (m *Manager) begin(a *address) {
+	// Claims are dated when they are read. Those of the previous holder would seem newer than this host's lease, and
+	// delay the announcement until its renewal.
+	a.socket.discard()
 	if !a.on && m.cfg.First != nil && m.cfg.First() {
 		a.refused, a.announceAt = true, 0
 		a.probeUntil = m.cfg.Boottime() + initialProbeFor

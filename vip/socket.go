@@ -21,6 +21,16 @@ func (s *socket) send(frame []byte) error {
 	return nil
 }
 
+// discard drops the frames that are waiting. It does not block.
+func (s *socket) discard() {
+	var frame [128]byte
+	for range 1024 { // more than a receive buffer of the default size holds
+		if _, err := unix.Read(s.fd, frame[:]); err != nil {
+			return
+		}
+	}
+}
+
 // claimants returns the MAC addresses of the hosts that have claimed addr since the last call. It does not block.
 func (s *socket) claimants(addr netip.Addr) []net.HardwareAddr {
 	var out []net.HardwareAddr

@@ -277,6 +277,26 @@ func TestDuplicate(t *testing.T) {
 	}
 }
 
+// What the previous holder announced before this host got its lease does not delay this host's announcement.
+func TestEarlierClaimsAreIgnored(t *testing.T) {
+	t.Parallel()
+	h := twoHosts(t)
+	m := h.open(t, Config{Member: func(net.HardwareAddr) bool { return true }})
+	applied(t, m)
+	addresses := []netip.Addr{vip4, vip6}
+	for _, vip := range addresses {
+		h.mislead(t, vip)
+		previous := h.listen(t, vip)
+		for range 100 {
+			must(t, previous.send(announcement(oldMAC, vip)[0]))
+		}
+	}
+	m.Hold(Primary, boottime()+lease) // never renewed
+	for _, vip := range addresses {
+		polltest.Eventually(t, time.Second, "announced", func() bool { return h.cachedMAC(t, vip) == h.mac(t) })
+	}
+}
+
 // After Yield the addresses stay, unannounced, until a member claims them or a second passes.
 func TestYield(t *testing.T) {
 	t.Parallel()
