@@ -315,8 +315,8 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	b.problemIssues(m, r)
 	if m.Witness {
 		b.witnessPortIssue(m)
-		if m.KeepsLog && b.serving && r.Replica != nil && !b.receiverWorks(r) {
-			b.receiverIssue(m, r.Replica)
+		if m.KeepsLog && b.serving && b.external == nil { // a witness receives nothing before the cutover
+			b.witnessReceiverIssue(m, r)
 		}
 		return
 	}

@@ -41,7 +41,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 	case rep == nil || rep.SQLError == "" && !b.serving:
 		// Without a primary there is nothing to replicate from.
 		if b.serving {
-			b.notReplicating(m, waitAdvice("wait: the coordinator will set its source to "+b.primary.Name), "it has no replication source")
+			b.notReplicating(m, b.setSourceAdvice(), "it has no replication source")
 		}
 	case rep.SQLError != "":
 		next := b.adviceFor(applyAdvice, rep.Decoded().SQLClass, m.Name, "")
@@ -52,8 +52,8 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 		}
 		b.notReplicating(m, next, "it cannot apply a transaction: "+rep.SQLError)
 	case b.State.PrimaryUUID != "" && rep.SourceUUID != "" && rep.SourceUUID != b.State.PrimaryUUID:
-		b.notReplicating(m, waitAdvice("wait: the coordinator will set its source to "+b.primary.Name), "its source is "+rep.SourceHost+":"+strconv.Itoa(rep.SourcePort))
-	case !b.receiverWorks(r):
+		b.notReplicating(m, b.setSourceAdvice(), "its source is "+rep.SourceHost+":"+strconv.Itoa(rep.SourcePort))
+	case !b.receiverWorks(m, r):
 		b.receiverIssue(m, rep)
 	case !rep.SQLRunning && r.SourceOn:
 		b.notReplicating(m, waitAdvice("wait: a former primary starts to apply within seconds"), "its replication SQL thread is stopped")
@@ -66,10 +66,30 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 
 var startThreadsAdvice = waitAdvice("wait: the coordinator will start its replication threads")
 
+func (b *statusBuilder) setSourceAdvice() advice {
+	return waitAdvice("wait: the coordinator will set its source to " + b.primary.Name)
+}
+
 // receiverWorks reports whether a node's receiver is connected, and is not silent while the primary has more to send.
-func (b *statusBuilder) receiverWorks(r *raftfsm.Report) bool {
-	return r.Replica.IORunning &&
-		(r.Replica.Silence <= raftfsm.StalledAfter || b.report == nil || b.report.Executed.Beyond(r.Position()).IsEmpty())
+func (b *statusBuilder) receiverWorks(m raftfsm.Member, r *raftfsm.Report) bool {
+	// A new agent reports a very long silence until it sees something arrive, so the lag must confirm it.
+	silent := min(r.Replica.Silence, r.Replica.Lag) > raftfsm.StalledAfter
+	// At relay_log_space_limit, the receiver waits for the applier, which has issues of its own.
+	applying := b.Reports[m.ID].Backlog > 0
+	return r.Replica.IORunning && (!silent || applying || b.report == nil || b.report.Executed.Beyond(r.Position()).IsEmpty())
+}
+
+// witnessReceiverIssue adds the issue of a witness that should receive the primary's binary log, but does not.
+func (b *statusBuilder) witnessReceiverIssue(m raftfsm.Member, r *raftfsm.Report) {
+	switch {
+	case r.Replica == nil:
+		b.notReplicating(m, b.setSourceAdvice(), "it has no replication source")
+	case b.receiverWorks(m, r):
+	case r.Replica.IOError != "" || raftfsm.HasProblem(r, coded.CodeWitnessFailed):
+		b.notReplicating(m, advice{text: "see the log of the agent on " + m.Name}, cmp.Or(r.Replica.IOError, "its log has failed"))
+	default:
+		b.receiverIssue(m, r.Replica)
+	}
 }
 
 // receiverIssue adds the issue of a replica or witness that does not receive transactions.
@@ -78,8 +98,6 @@ func (b *statusBuilder) receiverIssue(m raftfsm.Member, rep *raftfsm.ReplicaRepo
 	case rep.IORunning:
 		next := waitAdvice("wait: " + b.primary.Name + " may be searching its binary logs; if this persists, check the network and the disk of " + m.Name)
 		b.notReplicating(m, next, "it is connected but receives nothing")
-	case rep.IOError != "" && m.Witness:
-		b.notReplicating(m, advice{text: "see the log of the agent on " + m.Name}, rep.IOError)
 	case rep.IOError != "":
 		b.notReplicating(m, b.adviceFor(receiveAdvice, rep.Decoded().IODetail, m.Name, ""), "it does not receive transactions: "+rep.IOError)
 	case rep.IOWanted && rep.SQLRunning:

@@ -16,7 +16,9 @@ import (
 // One of two replicas has a fault without an error, while the other could take over.
 func TestReplicaFaultsWithoutAnError(t *testing.T) {
 	type change func(*Input, *raftfsm.Report)
-	silent := func(_ *Input, r *raftfsm.Report) { r.Replica.Silence = time.Minute }
+	silent := func(_ *Input, r *raftfsm.Report) { r.Replica.Silence, r.Replica.Lag = time.Minute, 11*time.Second }
+	firstPoll := func(_ *Input, r *raftfsm.Report) { r.Replica.Silence = 365 * 24 * time.Hour }
+	noSource := func(_ *Input, r *raftfsm.Report) { r.Replica = nil }
 	behind := func(in *Input, _ *raftfsm.Report) {
 		all := gtid.MustParse(uuid1 + ":1-90000")
 		in.Reports["a1"].Report.Executed, in.Reports["a2"].Report.Executed = all, all
@@ -41,15 +43,18 @@ func TestReplicaFaultsWithoutAnError(t *testing.T) {
 		changes    []change
 		code, next string // without a code, the cluster is ok
 	}{
-		"nothing to receive":     {[]change{silent}, "", ""},
-		"still receiving":        {[]change{behind}, "", ""},
-		"silent receiver":        {[]change{silent, behind}, coded.CodeNotReplicating, "disk"},
-		"silent witness":         {[]change{witness, silent, behind}, coded.CodeNotReplicating, "disk"},
-		"reconnecting witness":   {[]change{witness, reconnects}, coded.CodeNotAcking, "wait"},
-		"stalled applier":        {[]change{stalled}, coded.CodeStands, "PROCESSLIST"},
-		"stopped applier":        {[]change{noApplier}, coded.CodeNotReplicating, "will start"},
-		"errant transactions":    {[]change{noReceiver, errant}, coded.CodeNotReplicating, coded.CodeErrant},
-		"another cluster's data": {[]change{noReceiver, foreign}, coded.CodeNotReplicating, "ha rebuild"},
+		"nothing to receive":       {[]change{silent}, "", ""},
+		"still receiving":          {[]change{behind}, "", ""},
+		"restarted agent":          {[]change{firstPoll, behind}, "", ""},
+		"full relay log":           {[]change{silent, behind, stalled}, coded.CodeStands, "PROCESSLIST"},
+		"witness without a source": {[]change{witness, noSource}, coded.CodeNotReplicating, "wait"},
+		"silent receiver":          {[]change{silent, behind}, coded.CodeNotReplicating, "disk"},
+		"silent witness":           {[]change{witness, silent, behind}, coded.CodeNotReplicating, "disk"},
+		"reconnecting witness":     {[]change{witness, reconnects}, coded.CodeNotAcking, "wait"},
+		"stalled applier":          {[]change{stalled}, coded.CodeStands, "PROCESSLIST"},
+		"stopped applier":          {[]change{noApplier}, coded.CodeNotReplicating, "will start"},
+		"errant transactions":      {[]change{noReceiver, errant}, coded.CodeNotReplicating, coded.CodeErrant},
+		"another cluster's data":   {[]change{noReceiver, foreign}, coded.CodeNotReplicating, "ha rebuild"},
 	} {
 		st := statusOf(func(in *Input) {
 			in.View = viewOf(in.Reports)
