@@ -132,7 +132,7 @@ func (m *Manager) addOrRenew(a *address) {
 	}
 	a.expires = now + left.Truncate(minLifetime)
 	if !a.on {
-		a.on = true
+		a.on, a.announceAt = true, 0 // another host may have had it meanwhile
 		m.log.Info("virtual IP added", "vip", a.Addr, "interface", a.link.name, "left", left.Round(time.Millisecond))
 	}
 	// The process may have been paused past the end of the lease.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -295,6 +296,29 @@ func TestEarlierClaimsAreIgnored(t *testing.T) {
 	for _, vip := range addresses {
 		polltest.Eventually(t, time.Second, "announced", func() bool { return h.cachedMAC(t, vip) == h.mac(t) })
 	}
+}
+
+// An address that is added only with a later lease is announced then, and not at the next routine announcement.
+func TestAnnouncedAfterLapse(t *testing.T) {
+	t.Parallel()
+	h := twoHosts(t)
+	var ahead atomic.Int64
+	now := func() time.Duration { return boottime() + time.Duration(ahead.Load()) }
+	m := h.open(t, Config{Boottime: now})
+	pass := func(d time.Duration) {
+		applied(t, m)
+		ahead.Add(int64(d))
+		applied(t, m)
+		applied(t, m) // Run announces after it has applied the orders
+	}
+	for range 4 { // until the address is no longer contested
+		m.Hold(Primary, now()+lease)
+		pass(lease / 2)
+	}
+	pass(lease)
+	h.mislead(t, vip4)
+	m.Hold(Primary, now()+lease)
+	polltest.Eventually(t, time.Second, "announced", func() bool { return h.cachedMAC(t, vip4) == h.mac(t) })
 }
 
 // After Yield the addresses stay, unannounced, until a member claims them or a second passes.
