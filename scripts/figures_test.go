@@ -48,7 +48,7 @@ func TestReadmeFigures(t *testing.T) {
 		{"at full load | %[2]s | %[1]s |", find("at full load took (…) on " + mysql)},
 		{"Planned switchover | %s%s | %s |", find("Planned switchover…¦…¦ " + mysql + "(…) ¦ " + median)},
 		{"loses power | %s%s | %s,", find("loses power…¦…¦ " + mysql + "(…) ¦ " + median)},
-		{"or %s just after", find("last change of primary ¦ (…) ¦")},
+		{"or %s just after", find("a power loss takes (…), because")},
 		{"simulated %s syncs | %s, %s |", find("¦ (…) syncs ¦ clients ¦ " + mysql + "…¦…¦ (…),")},
 		{"%.2f to %.2f times the rate of stock semi-sync", span("syncs ¦ clients (.*?)`bulk`")},
 		{"deadlocks | %s |", find("¦ on " + mysql + " ¦ router")},
