@@ -76,7 +76,15 @@ func (b *statusBuilder) receiverWorks(m raftfsm.Member, r *raftfsm.Report) bool 
 	silent := min(r.Replica.Silence, r.Replica.Lag) > raftfsm.StalledAfter
 	// At relay_log_space_limit, the receiver waits for the applier, which has issues of its own.
 	applying := b.Reports[m.ID].Backlog > 0
+	if isDelayed(m, r) && r.Replica.Silence <= r.Replica.Lag { // its applier has no issues; a longer silence is a new agent's
+		applying = false
+	}
 	return r.Replica.IORunning && (!silent || applying || b.report == nil || b.report.Executed.Beyond(r.Position()).IsEmpty())
+}
+
+// isDelayed reports whether a replica is delayed on purpose.
+func isDelayed(m raftfsm.Member, r *raftfsm.Report) bool {
+	return m.Follower && raftfsm.HasProblem(r, coded.CodeDelay)
 }
 
 // witnessReceiverIssue adds the issue of a witness that should receive the primary's binary log, but does not.
@@ -96,7 +104,7 @@ func (b *statusBuilder) witnessReceiverIssue(m raftfsm.Member, r *raftfsm.Report
 func (b *statusBuilder) receiverIssue(m raftfsm.Member, rep *raftfsm.ReplicaReport) {
 	switch {
 	case rep.IORunning:
-		next := waitAdvice("wait: " + b.primary.Name + " may be searching its binary logs; if this persists, check the network and the disk of " + m.Name)
+		next := waitAdvice("wait: " + b.primary.Name + " may be searching its binary logs; if this persists, check the network, the disk and relay_log_space_limit of " + m.Name)
 		b.notReplicating(m, next, "it is connected but receives nothing")
 	case rep.IOError != "":
 		b.notReplicating(m, b.adviceFor(receiveAdvice, rep.Decoded().IODetail, m.Name, ""), "it does not receive transactions: "+rep.IOError)
@@ -133,9 +141,8 @@ func (b *statusBuilder) notReplicating(m raftfsm.Member, next advice, why string
 // ackerIssues adds the lag and acknowledgement issues of a working replica.
 func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport) {
 	limit := cmp.Or(b.State.Policy.MaxAckerLag, raftfsm.DefaultPolicy().MaxAckerLag)
-	late := m.Follower && raftfsm.HasProblem(b.Reports[m.ID].Report, coded.CodeDelay)
 	switch apply := b.Reports[m.ID].Applying; {
-	case late: // the replica is delayed on purpose, so its lag is not an issue
+	case isDelayed(m, b.Reports[m.ID].Report): // its lag is not an issue
 	case apply.StalledFor >= raftfsm.StalledAfter:
 		if apply.StalledFor >= raftfsm.ProgressLimit { // a shorter stall is usually one long transaction
 			b.degraded = true

@@ -39,6 +39,11 @@ func TestReplicaFaultsWithoutAnError(t *testing.T) {
 		seen.StalledFor, seen.Backlog = raftfsm.ProgressLimit, 500
 		in.Reports["a3"] = seen
 	}
+	delayed := func(in *Input, r *raftfsm.Report) {
+		stalled(in, r)
+		in.State.Members[2].Follower, r.Replica.Lag = true, time.Hour
+		r.Problems = []raftfsm.Problem{{Code: coded.CodeDelay}}
+	}
 	for name, c := range map[string]struct {
 		changes    []change
 		code, next string // without a code, the cluster is ok
@@ -48,6 +53,8 @@ func TestReplicaFaultsWithoutAnError(t *testing.T) {
 		"restarted agent":          {[]change{firstPoll, behind}, "", ""},
 		"full relay log":           {[]change{silent, behind, stalled}, coded.CodeStands, "PROCESSLIST"},
 		"witness without a source": {[]change{witness, noSource}, coded.CodeNotReplicating, "wait"},
+		"delayed, new agent":       {[]change{firstPoll, behind, delayed}, "", ""},
+		"delayed and silent":       {[]change{silent, behind, delayed}, coded.CodeNotReplicating, "disk"},
 		"silent receiver":          {[]change{silent, behind}, coded.CodeNotReplicating, "disk"},
 		"silent witness":           {[]change{witness, silent, behind}, coded.CodeNotReplicating, "disk"},
 		"reconnecting witness":     {[]change{witness, reconnects}, coded.CodeNotAcking, "wait"},
