@@ -72,14 +72,17 @@ func (b *statusBuilder) setSourceAdvice() advice {
 
 // receiverWorks reports whether a node's receiver is connected, and is not silent while the primary has more to send.
 func (b *statusBuilder) receiverWorks(m raftfsm.Member, r *raftfsm.Report) bool {
-	// A new agent reports a very long silence until it sees something arrive, so the lag must confirm it.
-	silent := min(r.Replica.Silence, r.Replica.Lag) > raftfsm.StalledAfter
-	// At relay_log_space_limit, the receiver waits for the applier, which has issues of its own.
-	applying := b.Reports[m.ID].Backlog > 0
-	if isDelayed(m, r) && r.Replica.Silence <= r.Replica.Lag { // its applier has no issues; a longer silence is a new agent's
-		applying = false
+	// A new agent reports a very long silence until it sees something arrive, so the lag must confirm a silence.
+	switch rep := r.Replica; {
+	case !rep.IORunning:
+		return false
+	case min(rep.Silence, rep.Lag) <= raftfsm.StalledAfter, b.report == nil, b.report.Executed.Beyond(r.Position()).IsEmpty():
+		return true
+	case isDelayed(m, r) && rep.Silence <= rep.Lag: // its backlog is intended, and no other issue would show the fault
+		return false
 	}
-	return r.Replica.IORunning && (!silent || applying || b.report == nil || b.report.Executed.Beyond(r.Position()).IsEmpty())
+	// At relay_log_space_limit, the receiver waits for the applier, which has issues of its own.
+	return b.Reports[m.ID].Backlog > 0
 }
 
 // isDelayed reports whether a replica is delayed on purpose.
