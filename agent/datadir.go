@@ -17,8 +17,8 @@ import (
 	"ha/internal/api/locate"
 	"ha/internal/coded"
 	"ha/internal/config"
-	"ha/internal/fsutil"
 	"ha/internal/raftnode"
+	"ha/internal/statefile"
 	"ha/raftfsm"
 )
 
@@ -31,6 +31,9 @@ func (a *Agent) openDataDir() (fresh bool, err error) {
 	}
 	if err := makePrivate(&a.cfg); err != nil {
 		a.env.Log.Warn("other users of this host may be able to read the agent's files, which contain passwords", "dir", a.cfg.DataDir, "err", err)
+	}
+	if _, err := a.cfg.SavedPaths(); err != nil && !a.cfg.Witness { // the agent would not find a running mysqld
+		return false, coded.Failed("%w", err)
 	}
 	id, fresh, err := raftnode.LoadOrCreateID(a.cfg.DataDir)
 	if err != nil {
@@ -118,5 +121,5 @@ func (a *Agent) writeClientInfo() error {
 	if to := a.cfg.Backup.Recipients; len(to) > 0 { // otherwise `ha backup` would not encrypt
 		text += fmt.Sprintf("\n[backup]\nrecipients = [\"%s\"]\n", strings.Join(to, `", "`))
 	}
-	return fsutil.Replace(path, []byte(text), 0o600)
+	return statefile.ClientNote.At(path).Write([]byte(text))
 }

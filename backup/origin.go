@@ -8,8 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -18,12 +16,13 @@ import (
 	"ha/backup/plan"
 	"ha/internal/coded"
 	"ha/internal/history"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )
 
 // OriginFile is next to RestoredFile, and holds an origin.
-const OriginFile = "ha.origin"
+var OriginFile = statefile.Origin.Name
 
 // origin is what a new cluster begins with.
 type origin struct {
@@ -36,16 +35,12 @@ type origin struct {
 
 // Inherit completes the command that bootstraps a cluster on the data in dir, if `ha restore` has put them there.
 func Inherit(dir string, c *raftfsm.Command) error {
-	var o origin
-	text, err := os.ReadFile(filepath.Join(dir, OriginFile))
-	if errors.Is(err, fs.ErrNotExist) {
+	o, found, err := statefile.ReadJSON[origin](statefile.Origin.In(dir))
+	if !found {
 		return nil
 	}
-	if err == nil {
-		err = json.Unmarshal(text, &o)
-	}
 	if err != nil {
-		return coded.Failed("read %s in %s: %w", OriginFile, dir, err).WithHint("move the data away and restore again")
+		return coded.Failed("%w", err)
 	}
 	o.History.ID, o.History.Cluster, o.History.Began = history.First(c.Cluster).ID, c.Cluster, time.UnixMilli(c.At).UTC()
 	if c.Histories, c.Records = o.Parent.With(o.History), o.Records; o.Policy != nil {

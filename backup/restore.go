@@ -18,6 +18,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/datadir"
@@ -33,7 +34,7 @@ const restoreSpaceHint = "free disk space on that file system, or restore on ano
 
 // RestoredFile is the marker file in a data directory that was restored for a new cluster. It allows
 // the node to bootstrap a cluster from that data. The agent removes it once the data belongs to a cluster.
-const RestoredFile = "ha.restored"
+var RestoredFile = statefile.Restored.Name
 
 // Restore restores a backup to a node's data directory. Set its fields before calling Run.
 type Restore struct {

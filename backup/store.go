@@ -16,8 +16,8 @@ import (
 	"ha/backup/pack"
 	"ha/internal/coded"
 	"ha/internal/crypt"
-	"ha/internal/fsutil"
 	"ha/internal/schedule"
+	"ha/internal/statefile"
 	"ha/xtra"
 )
 
@@ -45,7 +45,7 @@ type Stored struct {
 }
 
 // RestoreTestFile holds the result of a backup's last restore test. It is next to the manifest.
-const RestoreTestFile = "trial.json"
+var RestoreTestFile = statefile.RestoreTest.Name
 
 // RestoreTest is the result of a restore test.
 type RestoreTest struct {
@@ -147,7 +147,7 @@ func (d Dir) Mark(_ context.Context, name string, t RestoreTest) error {
 	if err != nil {
 		return err
 	}
-	return fsutil.Replace(filepath.Join(d.Path(name), RestoreTestFile), append(text, '\n'), 0o640)
+	return statefile.RestoreTest.In(d.Path(name)).Write(append(text, '\n'))
 }
 
 // Tidy removes what interrupted backups left in a directory, unless they can still be resumed.

@@ -2,21 +2,13 @@ package mysqlctl
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl/flavor"
 )
-
-// retentionFile holds the operator's retention of binary logs, for a server that has no switch for automatic
-// purging. On such a server, ha stops the purging by overwriting the retention.
-const retentionFile = ".ha_binlog_retention"
 
 // TakePurging disables the server's automatic purging of binary logs, so that ha can purge them itself. It
 // returns the configured retention; 0 means forever. Before MySQL 8.0.29 it returns ErrUnsupported and the
@@ -76,7 +68,7 @@ func (s *Files) saveRetention(after time.Duration) error {
 	if saved, err := s.savedRetention(); err == nil && saved == after {
 		return nil
 	}
-	if err := fsutil.ReplaceDurably(filepath.Join(s.cfg.DataDir, retentionFile), []byte(after.String()), 0o600); err != nil {
+	if err := statefile.Retention.In(s.cfg.DataDir).Write([]byte(after.String())); err != nil {
 		return fmt.Errorf("save the retention of binary logs: %w", err)
 	}
 	return nil
@@ -84,16 +76,14 @@ func (s *Files) saveRetention(after time.Duration) error {
 
 // savedRetention returns the retention that ha has overwritten, or 0 if there is no record of it.
 func (s *Files) savedRetention() (time.Duration, error) {
-	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, retentionFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, nil
+	file := statefile.Retention.In(s.cfg.DataDir)
+	text, found, err := file.Read()
+	if !found || err != nil {
+		return 0, err
 	}
-	var after time.Duration
-	if err == nil {
-		after, err = time.ParseDuration(string(text))
-	}
+	after, err := time.ParseDuration(text)
 	if err != nil {
-		return 0, fmt.Errorf("read %s: %w; set binlog_expire_logs_seconds again", retentionFile, err)
+		return 0, file.Damaged(err)
 	}
 	return after, nil
 }

@@ -2,7 +2,6 @@ package mysqlctl
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,11 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"ha/mysqlctl/option"
-
 	"golang.org/x/sys/unix"
 
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
+	"ha/mysqlctl/option"
 	"ha/mysqlctl/osuser"
 )
 
@@ -114,10 +113,13 @@ func (s *Files) ownerOf(p logLocation) (o owner) {
 	if !p.outside() {
 		return o
 	}
-	if text, err := os.ReadFile(ownerFile(s.inDir(p.Index))); err == nil {
-		_ = json.Unmarshal(text, &o) // a damaged file means an unknown owner
-	}
+	o, _ = readOwner(s.inDir(p.Index)) // claim refuses after an error
 	return o
+}
+
+func readOwner(index string) (owner, error) {
+	o, _, err := statefile.ReadJSON[owner](statefile.IndexOwner.At(ownerFile(index)))
+	return o, err
 }
 
 // ownerIsElsewhere reports whether a log's recorded owner is a different data directory that still
@@ -137,7 +139,7 @@ func (s *Files) indexOf(p logLocation, id string) string {
 	if !p.outside() || s.ownerOf(p).ID == id {
 		return index
 	}
-	if quarantined := quarantinedIndex(index, id); p.Take != takesLog || fsutil.Exists(quarantined) {
+	if quarantined := quarantinedIndex(index, id); p.Take != takesLog || fsutil.MayExist(quarantined) {
 		return quarantined
 	}
 	return index
@@ -165,16 +167,18 @@ func (s *Files) claim(p logLocation, id string) error {
 			return err
 		}
 	}
-	now := s.ownerOf(p)
+	now, err := readOwner(index)
 	switch {
+	case err != nil:
+		return fmt.Errorf("%w: %w", ErrLogLocation, err)
 	case now.ID == id:
 	case s.ownerIsElsewhere(now):
 		return fmt.Errorf("%w: the log belongs to another server, whose data directory is %s; change log_bin and relay_log on one of the two servers", ErrLogLocation, now.Dir)
 	case p.Take == takesLog && now.ID != "":
 		return fmt.Errorf("%w: the log belongs to the data that %s held earlier. If it also matches this server's current data, run rm %s; otherwise move %s away", ErrLogLocation, now.Dir, ownerFile(index), index)
-	case p.Take == "" && !fsutil.Exists(quarantinedIndex(index, id)):
+	case p.Take == "" && !fsutil.MayExist(quarantinedIndex(index, id)):
 		return fmt.Errorf("%w: the log is missing. Mount its disk or restore its files; if they are lost, run rm %s to start a new log", ErrLogLocation, filepath.Join(s.cfg.DataDir, settingsFile))
-	case now.ID == "" && p.Take != takesLog && fsutil.Exists(index):
+	case now.ID == "" && p.Take != takesLog && fsutil.MayExist(index):
 		return fmt.Errorf("%w: a log of an unknown server already exists at that path. If another mysqld writes it, change log_bin and relay_log on one of the two servers; if not, move %s and the files that it lists away", ErrLogLocation, index)
 	case now.ID != "":
 		if err := s.quarantineIndex(index, now.ID); err != nil {
@@ -182,19 +186,15 @@ func (s *Files) claim(p logLocation, id string) error {
 		}
 	}
 	if now.ID != id || now.Dir != s.cfg.DataDir {
-		text, err := json.Marshal(owner{id, s.cfg.DataDir})
-		if err == nil {
-			err = fsutil.ReplaceDurably(ownerFile(index), text, 0o600)
-		}
-		if err != nil {
+		if err := statefile.IndexOwner.At(ownerFile(index)).WriteJSON(owner{id, s.cfg.DataDir}); err != nil {
 			return err
 		}
 	}
 	quarantined := quarantinedIndex(index, id)
-	if !fsutil.Exists(quarantined) {
+	if !fsutil.MayExist(quarantined) {
 		return nil
 	}
-	if fsutil.Exists(index) {
+	if fsutil.MayExist(index) {
 		return fmt.Errorf("%w: the log has two index files, %s and %s; move one of them away", ErrLogLocation, index, quarantined)
 	}
 	return errors.Join(os.Rename(quarantined, index), fsutil.SyncDir(filepath.Dir(index)))
@@ -204,28 +204,28 @@ func (s *Files) claim(p logLocation, id string) error {
 // finds it. It also clears the index's crash recovery files, which the next mysqld would otherwise use.
 func (s *Files) quarantineIndex(index, id string) error {
 	safe := index + "_crash_safe"
-	if fsutil.Exists(safe) {
+	if fsutil.MayExist(safe) {
 		to := index
-		if fsutil.Exists(index) { // the index was being replaced and is intact
+		if fsutil.MayExist(index) { // the index was being replaced and is intact
 			to = quarantinedIndex(safe, id)
 		}
 		if err := os.Rename(safe, to); err != nil {
 			return err
 		}
 	}
-	if purging := strings.TrimSuffix(index, filepath.Ext(index)) + ".~rec~"; fsutil.Exists(purging) {
+	if purging := strings.TrimSuffix(index, filepath.Ext(index)) + ".~rec~"; fsutil.MayExist(purging) {
 		if err := os.Remove(purging); err != nil { // the files that were being purged stay
 			return err
 		}
 	}
 	to := quarantinedIndex(index, id)
-	if !fsutil.Exists(index) {
-		if fsutil.Exists(to) {
+	if !fsutil.MayExist(index) {
+		if fsutil.MayExist(to) {
 			return nil
 		}
 		return errors.Join(fsutil.ReplaceDurably(to, nil, 0o600), s.cfg.chown(to)) // the log has no files yet; write an empty index so that it is not reported as missing
 	}
-	if fsutil.Exists(to) {
+	if fsutil.MayExist(to) {
 		return fmt.Errorf("%w: %s already exists; move it away", ErrLogLocation, to)
 	}
 	s.log.Info("renamed a log index file that belongs to another data directory", "index", index, "now", to)

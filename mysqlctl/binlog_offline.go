@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ha/internal/fsutil"
 	"ha/internal/platform"
+	"ha/internal/statefile"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
@@ -22,7 +22,7 @@ import (
 // baseFile stores gtid_executed as it was when mysqld last started. The binary log alone is not enough:
 // transactions that came from a clone or SET gtid_purged are neither in the server's binary logs
 // nor in their Previous_gtids.
-const baseFile = ".ha_gtid_base"
+var baseFile = statefile.GTIDBase.Name
 
 // base is the content of baseFile. The field Data (see dataMark) reveals that the file is out of date after a
 // backup has been restored into the same directory.
@@ -75,7 +75,7 @@ func (s *Files) writeBase(executed gtid.Set) error {
 	if old, err := os.ReadFile(name); err == nil && bytes.Equal(old, text) {
 		return nil
 	}
-	if err := fsutil.ReplaceDurably(name, text, 0o600); err != nil {
+	if err := statefile.GTIDBase.At(name).Write(text); err != nil {
 		// A full disk must not prevent the start. Without the file, OfflinePosition returns an error.
 		s.log.Warn("cannot save gtid_executed to a file, so ha cannot read it while mysqld is stopped", "err", err)
 		_ = os.Remove(name)
@@ -84,16 +84,12 @@ func (s *Files) writeBase(executed gtid.Set) error {
 }
 
 func (s *Files) readBase() (gtid.Set, error) {
-	var b base
-	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, baseFile))
-	if errors.Is(err, os.ErrNotExist) {
+	b, found, err := statefile.ReadJSON[base](statefile.GTIDBase.In(s.cfg.DataDir))
+	if !found {
 		return gtid.Set{}, fmt.Errorf("%w: ha has not started this server yet, so it has no record of its GTIDs", binlog.ErrUnreadable)
 	}
 	if err != nil {
-		return gtid.Set{}, err
-	}
-	if err := json.Unmarshal(text, &b); err != nil {
-		return gtid.Set{}, fmt.Errorf("%w: %s: %w", binlog.ErrUnreadable, baseFile, err)
+		return gtid.Set{}, fmt.Errorf("%w: %w", binlog.ErrUnreadable, err)
 	}
 	mark, err := s.dataMark()
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"syscall"
 
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/flavor"
@@ -28,13 +29,14 @@ import (
 const (
 	// keptPrefix begins the name of the link or copy that will take the place of a binary log.
 	keptPrefix = ".ha_kept."
-	// rewriteFile holds a logRewrite while that is under way. It is in the data directory, so a rebuild leaves it behind.
-	rewriteFile = ".ha_log_rewrite"
 	// lastRewriteFile is the name that rewriteFile gets afterwards.
-	lastRewriteFile = rewriteFile + ".last"
+	lastRewriteFile = ".ha_log_rewrite.last"
 	// rewriteSpace is the free space that a rewrite needs, because mysqld stops logging if it cannot create a log.
 	rewriteSpace = 256 << 10
 )
+
+// rewriteFile holds a logRewrite while that is under way. It is in the data directory, so a rebuild leaves it behind.
+var rewriteFile = statefile.LogRewrite.Name
 
 var errRewritten = errors.New("the replica's own statements were removed from it")
 
@@ -153,7 +155,7 @@ func (s *Files) planRewrite(ctx context.Context, errant func(gtid.DomainGTID) bo
 	if err = errors.Join(err, fsutil.ProbeSpace(dir, rewriteSpace), fsutil.SyncDir(dir)); err != nil {
 		return plan, err
 	}
-	if err := fsutil.ReplaceDurably(s.inDir(rewriteFile), text, 0o600); err != nil {
+	if err := statefile.LogRewrite.In(s.cfg.DataDir).Write(text); err != nil {
 		return plan, err
 	}
 	return plan, binlog.WriteFile(plan.Highest, 0, func(io.Writer) error { return nil })
@@ -162,13 +164,13 @@ func (s *Files) planRewrite(ctx context.Context, errant func(gtid.DomainGTID) bo
 // finishRewrite puts the replacements in place if mysqld has begun to delete its logs, and otherwise drops them. It
 // reports whether there was a plan. It can be interrupted and repeated.
 func (s *Files) finishRewrite(running bool) (planned bool, err error) {
-	var plan logRewrite
-	text, err := os.ReadFile(s.inDir(rewriteFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
+	file := statefile.LogRewrite.In(s.cfg.DataDir)
+	plan, found, err := statefile.ReadJSON[logRewrite](file)
+	if !found || err != nil {
+		return found, err
 	}
-	if err = errors.Join(err, json.Unmarshal(text, &plan)); err != nil {
-		return true, err
+	if len(plan.Files) == 0 {
+		return true, file.Damaged(errors.New("it lists no logs"))
 	}
 	if mark, err := s.dataMark(); err != nil || mark != plan.Data { // the plan has come with a copy of the data
 		return false, errors.Join(err, os.Remove(s.inDir(rewriteFile)))
@@ -178,8 +180,14 @@ func (s *Files) finishRewrite(running bool) (planned bool, err error) {
 		return true, err
 	}
 	old := slices.Contains(listed, plan.Files[len(plan.Files)-1])
+	var oldestErr error
+	if old {
+		_, oldestErr = os.Lstat(listed[0])
+	}
 	switch {
-	case old && fsutil.Exists(listed[0]): // mysqld deletes the oldest log first
+	case oldestErr != nil && !fsutil.IsAbsent(oldestErr):
+		return true, oldestErr
+	case old && oldestErr == nil: // mysqld deletes the oldest log first
 		err = nil
 	case !old && len(listed) > 0 && continues(listed[0], plan.Kept):
 		err = s.putBack(plan, listed)
@@ -286,7 +294,7 @@ func (s *Files) lockRewrite() (unlock func(), err error) {
 
 // resumeRewrite completes a rewrite that an earlier agent, or an earlier attempt, has left on the running server.
 func (s *Replica) resumeRewrite(ctx context.Context) error {
-	if s.cfg.InspectOnly || !fsutil.Exists(s.monitor.files.inDir(rewriteFile)) {
+	if s.cfg.InspectOnly || !fsutil.MayExist(s.monitor.files.inDir(rewriteFile)) {
 		return nil
 	}
 	unlock, err := s.monitor.files.lockRewrite()

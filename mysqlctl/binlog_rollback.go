@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
@@ -76,16 +77,13 @@ func (s *Binlogs) planRollback(ctx context.Context, files []string, keep gtid.Se
 	return cut, nil
 }
 
-// crashedFile exists next to the mark of unverified data if the reason for that mark is a crash.
-const crashedFile = "ha.crashed"
-
 // markCrashed marks the data as unverified because crash recovery may have lost the changes of some logged transactions.
 func (s *Files) markCrashed(unfinished gtid.Set) error {
 	why := "mysqld crashed just after it had logged " + unfinished.String() + ", and crash recovery does not restore changes to accounts, to MyISAM or Aria tables, or by XA"
 	s.log.Warn("this server's data must be compared with the primary's", "why", why)
 	marked, err := s.markUnverified(why)
 	if marked {
-		err = fsutil.ReplaceDurably(s.inDir(crashedFile), nil, 0o644)
+		err = statefile.Crashed.In(s.cfg.DataDir).Write(nil)
 	}
 	return err
 }
@@ -93,12 +91,12 @@ func (s *Files) markCrashed(unfinished gtid.Set) error {
 // DoubtsRecovery reports whether the data are unverified because crash recovery may have lost a logged change. Once
 // they are verified, it forgets that crash.
 func (s *Binlogs) DoubtsRecovery() bool {
-	name := s.files.inDir(crashedFile)
-	if fsutil.Exists(name) && !fsutil.Exists(s.files.inDir(datadir.UnverifiedFile)) {
+	name := s.files.inDir(statefile.Crashed.Name)
+	if fsutil.MayExist(name) && !fsutil.MayExist(s.files.inDir(datadir.UnverifiedFile)) {
 		_ = os.Remove(name)
 		return false
 	}
-	return fsutil.Exists(name)
+	return fsutil.MayExist(name)
 }
 
 // TakeKilledCommits returns, once, the transactions that the last truncation could not roll back. They were committed

@@ -7,9 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
@@ -18,7 +18,7 @@ import (
 // copiedFile holds the executed set of copied data, if the server keeps that set only in its binary log. While
 // the file exists, every start applies the set in its init file, and so before the server accepts connections.
 // The file is removed once a running server has the set.
-const copiedFile = "ha.gtids"
+var copiedFile = statefile.CopiedGTIDs.Name
 
 // SetCopiedGTIDs makes set the executed set with which a server will start on dir, a data directory without a
 // binary log. It is for servers that lack the feature GTIDsInData.
@@ -26,25 +26,22 @@ func SetCopiedGTIDs(dir string, set gtid.Set) error {
 	if set.IsEmpty() {
 		return nil
 	}
-	return fsutil.ReplaceDurably(filepath.Join(dir, copiedFile), []byte(set.String()+"\n"), 0o644)
+	return statefile.CopiedGTIDs.In(dir).Write([]byte(set.String() + "\n"))
 }
 
 // copiedGTIDs returns the set in copiedFile, which is empty if there is no such file.
 func (s *Files) copiedGTIDs() (gtid.Set, error) {
-	name := s.inDir(copiedFile)
-	text, err := os.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return gtid.Set{}, nil
-	}
-	if err != nil {
+	file := statefile.CopiedGTIDs.In(s.cfg.DataDir)
+	text, found, err := file.Read()
+	if !found || err != nil {
 		return gtid.Set{}, err
 	}
-	set, err := gtid.Parse(strings.TrimSpace(string(text)))
+	set, err := gtid.Parse(text)
 	if err == nil && set.IsEmpty() {
 		err = errors.New("the file is empty")
 	}
 	if err != nil {
-		return gtid.Set{}, fmt.Errorf("read the GTIDs of the copied data from %s: %w", name, err)
+		return gtid.Set{}, file.Damaged(err)
 	}
 	return set, nil
 }
@@ -56,7 +53,7 @@ func (s *Files) beginCopied(fl flavor.Flavor) ([]string, error) {
 		return nil, err
 	}
 	if set.IsEmpty() {
-		if s.cfg.InspectOnly || fsutil.Exists(s.inDir("master.info")) { // a replica's state comes from its source
+		if s.cfg.InspectOnly || fsutil.MayExist(s.inDir("master.info")) { // a replica's state comes from its source
 			return nil, nil
 		}
 		return fl.RecoverGTIDs(), nil

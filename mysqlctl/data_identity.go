@@ -9,17 +9,17 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ha/mysqlctl/option"
-
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/option"
 	"ha/mysqlctl/process"
 )
 
 // identityFile holds the server's UUID. MySQL writes it. For a server that lacks flavor.OwnUUID, ha writes it,
 // with the UUID that represents the server_id. Either way, removing the file gives the server a new identity.
-const identityFile = "auto.cnf"
+var identityFile = statefile.Identity.Name
 
 // minServerID keeps the server_ids that ha draws apart from those that people choose.
 const minServerID = 1 << 24
@@ -53,7 +53,7 @@ func ServerUUIDIn(dir string) (string, error) {
 // MariaDB creates multi-master.info when it starts.
 func (s *Files) hasStarted() bool {
 	uuid, _ := s.ServerUUIDOnDisk()
-	return uuid != "" || fsutil.Exists(filepath.Join(s.cfg.DataDir, "multi-master.info"))
+	return uuid != "" || fsutil.MayExist(filepath.Join(s.cfg.DataDir, "multi-master.info"))
 }
 
 // identityServerID returns the server_id that identifies the server, if it is identified by one.
@@ -80,7 +80,7 @@ func (s *Files) prepareIdentity(fl flavor.Flavor) error {
 func (s *Files) drawIdentity() error {
 	uuid := gtid.ServerIDUUID(minServerID + rand.Uint32N(math.MaxInt32-minServerID))
 	name := filepath.Join(s.cfg.DataDir, identityFile)
-	if err := fsutil.ReplaceDurably(name, []byte("[auto]\nserver-uuid="+uuid+"\n"), 0o600); err != nil {
+	if err := statefile.Identity.At(name).Write([]byte("[auto]\nserver-uuid=" + uuid + "\n")); err != nil {
 		return fmt.Errorf("record the server_id: %w", err)
 	}
 	return s.cfg.chown(name)

@@ -16,15 +16,15 @@ import (
 	"strconv"
 	"time"
 
-	"ha/mysqlctl/option"
-
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/option"
 )
 
 // settingsFile is the file in the data directory that stores the log locations and the server_id. Once
 // ha has started mysqld on the directory, these settings stay in force even if my.cnf changes.
-const settingsFile = ".ha_settings"
+var settingsFile = statefile.LogLocations.Name
 
 // ownSettings is the content of settingsFile.
 type ownSettings struct {
@@ -102,7 +102,7 @@ func (s *Files) chooseSettings(userOpts option.Set) (ownSettings, error) {
 	}
 	if same {
 		now.Binary = s.currentBinaryLog(now.Binary, wanted.Binary, now.ID)
-		if !fsutil.Exists(s.indexOf(now.Relay, now.ID)) && fsutil.Exists(s.inDir(wanted.Relay.Index)) && s.ownerOf(wanted.Relay).ID == "" {
+		if !fsutil.MayExist(s.indexOf(now.Relay, now.ID)) && fsutil.Exists(s.inDir(wanted.Relay.Index)) && s.ownerOf(wanted.Relay).ID == "" {
 			now.Relay, now.Relay.Take = wanted.Relay, takesLog
 		}
 	}
@@ -128,14 +128,14 @@ func (s *Files) legacySettings(wanted ownSettings) (ownSettings, bool) {
 	if _, err := os.Stat(filepath.Join(s.cfg.DataDir, "binlog.index")); err != nil {
 		return ownSettings{}, false
 	}
-	for _, name := range []string{baseFile, "ha.cluster", "ha.mark"} {
+	for _, name := range []string{baseFile, statefile.Cluster.Name, statefile.RaftMark.Name} {
 		if _, err := os.Stat(filepath.Join(s.cfg.DataDir, name)); err != nil {
 			continue
 		}
 		now := wanted
 		now.Binary, now.ServerID = logLocation{Base: "binlog", Index: "binlog.index"}, s.cfg.ServerID
 		now.Relay.Take, now.Relay.bad = takesLog, nil // the log already exists
-		if first := "relay-bin.index"; !fsutil.Exists(s.inDir(now.Relay.Index)) && fsutil.Exists(s.inDir(first)) {
+		if first := "relay-bin.index"; !fsutil.MayExist(s.inDir(now.Relay.Index)) && fsutil.Exists(s.inDir(first)) {
 			now.Relay.Index = first // the first release used this name regardless of Options
 		}
 		if text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, baseFile)); err == nil {
@@ -281,18 +281,16 @@ func (s *Files) beginSettings(ctx context.Context) error {
 }
 
 func readSettings(dir string) (w ownSettings, known bool, err error) {
-	text, err := os.ReadFile(filepath.Join(dir, settingsFile))
-	if errors.Is(err, fs.ErrNotExist) {
+	file := statefile.LogLocations.In(dir)
+	w, known, err = statefile.ReadJSON[ownSettings](file)
+	if !known {
 		return w, false, nil
 	}
-	if err == nil {
-		err = json.Unmarshal(text, &w)
-	}
 	if err == nil && (w.ID == "" || w.Binary.Index == "" || w.Relay.Index == "") {
-		err = errors.New("the settings file lacks a required field")
+		err = file.Damaged(errors.New("it lacks a required field"))
 	}
 	if err != nil {
-		return w, false, fmt.Errorf("cannot read the recorded locations of the binary and relay logs: %s: %w", filepath.Join(dir, settingsFile), err)
+		return w, false, fmt.Errorf("cannot read the recorded locations of the binary and relay logs: %w", err)
 	}
 	return w, true, nil
 }
@@ -308,7 +306,7 @@ func (s *Files) writeSettings(dir string, w ownSettings) error {
 	if old, err := os.ReadFile(name); err == nil && string(old) == string(text) {
 		return nil
 	}
-	if err = fsutil.ReplaceDurably(name, text, 0o600); err != nil && !w.Binary.outside() && !w.Relay.outside() {
+	if err = statefile.LogLocations.In(dir).Write(text); err != nil && !w.Binary.outside() && !w.Relay.outside() {
 		s.log.Warn("cannot record the locations of the binary and relay logs in the data directory", "err", err)
 		return nil
 	}

@@ -13,12 +13,11 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ha/mysqlctl/option"
-
 	"golang.org/x/sys/unix"
 
 	"ha/internal/fsutil"
 	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/option"
 )
 
 // A keyring component can be set up per instance, with these files in the data directory.
@@ -239,7 +238,7 @@ func KeepKeyringSetup(live Config, dataDir string) error {
 
 func localKeyringFiles(dataDir string) []string {
 	paths, _ := filepath.Glob(filepath.Join(dataDir, componentFiles))
-	if manifest := filepath.Join(dataDir, localManifest); fsutil.Exists(manifest) {
+	if manifest := filepath.Join(dataDir, localManifest); fsutil.MayExist(manifest) {
 		paths = append(paths, manifest)
 	}
 	return paths

@@ -3,21 +3,17 @@
 package mysqlctl
 
 import (
-	"encoding/json"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 
 	"ha/internal/coded"
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
 )
 
-// refillFile is the file in the data directory that lists the MEMORY tables that the applier must ignore.
-const refillFile = "ha.refill"
-
-// refillRecord is the content of refillFile. The file is removed when the applier has no MEMORY tables to ignore.
+// refillRecord is the content of statefile.Refill. The file is removed when the applier has no MEMORY tables to ignore.
 type refillRecord struct {
 	PID    int           `json:"pid"` // the mysqld process that loaded the rows; 0 while that process is starting
 	At     gtid.Set      `json:"at"`  // ignore the tables up to this position
@@ -41,7 +37,7 @@ func (n refillRecord) quoted() []string {
 	return names
 }
 
-// refillState reads and writes refillFile.
+// refillState reads and writes statefile.Refill.
 type refillState struct {
 	cfg  Config
 	proc *Process
@@ -65,23 +61,20 @@ func (s *refillState) recordRefill(r *Refill) error {
 }
 
 func (s *refillState) writeRefill(n refillRecord) error {
-	text, err := json.Marshal(n)
-	if err != nil {
-		return err
-	}
-	path := filepath.Join(s.cfg.DataDir, refillFile)
-	return fsutil.ReplaceDurably(path, text, 0o640)
+	return statefile.Refill.In(s.cfg.DataDir).WriteJSON(n)
 }
 
 func (s *refillState) forgetRefill() error {
-	return removeIfExists(filepath.Join(s.cfg.DataDir, refillFile))
+	return removeIfExists(filepath.Join(s.cfg.DataDir, statefile.Refill.Name))
 }
 
-// refilled reads refillFile, and reports whether it lists MEMORY tables that the applier must ignore.
+// refilled reads statefile.Refill, and reports whether it lists MEMORY tables that the applier must ignore.
 func (s *refillState) refilled() (refillRecord, bool) {
-	var n refillRecord
-	text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, refillFile))
-	if err != nil || json.Unmarshal(text, &n) != nil || len(n.Tables) == 0 {
+	n, _, err := statefile.ReadJSON[refillRecord](statefile.Refill.In(s.cfg.DataDir))
+	if err != nil && !s.cfg.InspectOnly {
+		_ = datadir.DropDamaged(s.cfg.DataDir, statefile.Refill, err) // the next poll tries again
+	}
+	if len(n.Tables) == 0 {
 		return n, false
 	}
 	if n.Why == "" && n.PID != s.proc.PID() {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"ha/internal/statefile"
 	"ha/mysqlctl/gtid"
 )
 
@@ -14,7 +15,7 @@ func TestMissedRefill(t *testing.T) {
 	s := New(Config{DataDir: t.TempDir()}, nil)
 	record := func() []byte {
 		t.Helper()
-		text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, refillFile))
+		text, err := os.ReadFile(filepath.Join(s.cfg.DataDir, statefile.Refill.Name))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,16 +12,16 @@ import (
 	"slices"
 	"time"
 
-	"ha/mysqlctl/option"
-
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/option"
 )
 
 // certificateFile is the file in the data directory with the key and the certificate that ha creates for a
 // server that would otherwise have none, or a new one at each start.
-const certificateFile = "ha.server.pem"
+var certificateFile = statefile.ServerCertificate.Name
 
 // certificateYears is how long such a certificate is valid, as with MySQL's own.
 const certificateYears = 10
@@ -38,7 +38,7 @@ func (s *StartOptions) needsCertificate(fl flavor.Flavor, configured option.Set)
 // certificateArgs returns the options that make the server use the certificate of ensureCertificate.
 func (s *StartOptions) certificateArgs(fl flavor.Flavor, configured option.Set) []string {
 	path := filepath.Join(s.cfg.DataDir, certificateFile)
-	if !s.needsCertificate(fl, configured) || !fsutil.Exists(path) {
+	if !s.needsCertificate(fl, configured) || !fsutil.MayExist(path) {
 		return nil
 	}
 	return []string{"--ssl-cert=" + path, "--ssl-key=" + path}
@@ -59,7 +59,7 @@ func (s *StartOptions) ensureCertificate(fl flavor.Flavor) {
 	}
 	text, err := selfSigned(hosts, time.Now())
 	if err == nil {
-		err = fsutil.ReplaceDurably(path, text, 0o600)
+		err = statefile.ServerCertificate.At(path).Write(text)
 	}
 	if err == nil {
 		err = ownLikeParent(path)

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"ha/internal/fsutil"
 	"ha/internal/platform"
+	"ha/internal/statefile"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/osuser"
 	"ha/mysqlctl/process"
@@ -56,7 +56,7 @@ func (s *Server) Initialize(ctx context.Context) error {
 	}
 	defer cleanUp()
 	marker := s.Files.inDir(initializingFile)
-	if err := fsutil.ReplaceDurably(marker, nil, 0o600); err != nil {
+	if err := statefile.Initializing.At(marker).Write(nil); err != nil {
 		return err
 	}
 	defer os.Remove(marker)

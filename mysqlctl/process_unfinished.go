@@ -9,12 +9,13 @@ import (
 	"path/filepath"
 
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/process"
 )
 
 // initializingFile exists in the data directory while Initialize runs, and remains if the agent is killed meanwhile.
-const initializingFile = ".ha_initializing"
+var initializingFile = statefile.Initializing.Name
 
 // Initialized reports whether the data directory holds a server. An interrupted initialization does not count.
 func (s *Server) Initialized() (bool, error) {

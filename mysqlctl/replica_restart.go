@@ -8,27 +8,26 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"ha/mysqlctl/option"
-
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/option"
 )
 
 // unmanagedFile exists from the time at which ha learns that a replica has run without it, until its binary log is known
 // to have no gap. It is empty until a gap is found.
-const unmanagedFile = "ha.unmanaged"
+var unmanagedFile = statefile.Unmanaged.Name
 
 // replicatesByServerID reports whether this is a replica that ha identifies by its server_id.
 func (s *Files) replicatesByServerID() bool {
 	_, byServerID := s.identityServerID()
-	return byServerID && !s.cfg.InspectOnly && fsutil.Exists(s.inDir("master.info"))
+	return byServerID && !s.cfg.InspectOnly && fsutil.MayExist(s.inDir("master.info"))
 }
 
 // checkStoppedReplica reads the traces that a start would remove.
@@ -131,8 +130,8 @@ func (s *Server) replicatedUnmanaged(positionFile string) bool {
 func (s *Files) distrustUnmanaged() error {
 	s.log.Warn("this replica was started without ha and may have discarded its relay log: it gets a new server_id at its next start, and its data are compared")
 	_, err := s.markUnverified("it replicated without ha, and may have skipped transactions")
-	if name := s.inDir(unmanagedFile); !fsutil.Exists(name) {
-		err = errors.Join(err, fsutil.ReplaceDurably(name, nil, 0o644))
+	if name := s.inDir(unmanagedFile); !fsutil.MayExist(name) {
+		err = errors.Join(err, statefile.Unmanaged.At(name).Write(nil))
 	}
 	return errors.Join(err, s.drawIdentity())
 }
@@ -141,17 +140,17 @@ func (s *Files) distrustUnmanaged() error {
 // Otherwise it would send its log to a replica or the archive as if they had never existed.
 func (s *Server) purgeGap(ctx context.Context, fl flavor.Flavor) error {
 	name := s.Files.inDir(unmanagedFile)
-	found, err := os.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) {
+	found, marked := statefile.Unmanaged.At(name).Mark()
+	if !marked {
 		return nil
 	}
-	unlogged, queryErr := fl.LogPassed(ctx, s.Connections.read)
-	if err = cmp.Or(err, queryErr); err != nil {
+	unlogged, err := fl.LogPassed(ctx, s.Connections.read)
+	if err != nil {
 		return err
 	}
 	if len(unlogged) > 0 || len(found) > 0 {
 		s.log.Warn("this replica has applied transactions without logging them: purging its binary logs")
-		if err := fsutil.ReplaceDurably(name, []byte("gap\n"), 0o644); err != nil {
+		if err := statefile.Unmanaged.At(name).Write([]byte("gap\n")); err != nil {
 			return err
 		}
 		for _, statement := range append(unlogged, "FLUSH NO_WRITE_TO_BINLOG BINARY LOGS") {

@@ -4,7 +4,6 @@ package mysqlctl
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,8 +11,8 @@ import (
 	"strings"
 	"sync"
 
-	"ha/internal/fsutil"
 	"ha/internal/platform"
+	"ha/internal/statefile"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/process"
@@ -25,7 +24,7 @@ import (
 // with the ones that ha has recorded, and marks the data as unverified if there is a new one.
 
 // skipsFile is the file in the data directory that holds the recorded skipTraces.
-const skipsFile = "ha.skips"
+var skipsFile = statefile.Skips.Name
 
 // SkippedByHand begins the reason in [datadir.UnverifiedFile] after a skip. What was done follows.
 const SkippedByHand = "it may have skipped transactions, because someone has "
@@ -122,8 +121,8 @@ func (w *skipWatch) compare(fl flavor.Flavor, last skipTraces, primary bool) err
 	if why := now.since(last); why != "" && !primary {
 		w.files.log.Warn("this server's data must be compared with the primary's", "why", why)
 		// An existing mark is written again, because a comparison that is running does not cover this skip.
-		earlier, _ := os.ReadFile(w.path(datadir.UnverifiedFile))
-		if err := datadir.MarkUnverified(w.files.cfg.DataDir, cmp.Or(string(earlier), why)); err != nil {
+		earlier, _ := statefile.Unverified.In(w.files.cfg.DataDir).Mark()
+		if err := datadir.MarkUnverified(w.files.cfg.DataDir, cmp.Or(earlier, why)); err != nil {
 			return err
 		}
 	}
@@ -155,19 +154,23 @@ func (w *skipWatch) path(name string) string { return filepath.Join(w.files.cfg.
 
 // recorded returns the recorded traces. ok is false if there are none for this server.
 func (w *skipWatch) recorded(uuid string) (t skipTraces, ok bool) {
-	text, err := os.ReadFile(w.path(skipsFile))
-	if err != nil || json.Unmarshal(text, &t) != nil || t.ServerUUID != uuid {
+	dir := w.files.cfg.DataDir
+	t, found, err := statefile.ReadJSON[skipTraces](statefile.Skips.In(dir))
+	if err != nil && !w.files.cfg.InspectOnly {
+		if datadir.MarkUnverified(dir, err.Error()) != nil {
+			return skipTraces{}, false
+		}
+		t = skipTraces{ServerUUID: uuid} // the comparison covers the past
+		return t, w.record(t) == nil
+	}
+	if !found || t.ServerUUID != uuid {
 		return skipTraces{}, false
 	}
 	return t, true
 }
 
 func (w *skipWatch) record(t skipTraces) error {
-	text, err := json.Marshal(t)
-	if err == nil {
-		err = fsutil.ReplaceDurably(w.path(skipsFile), text, 0o644)
-	}
-	if err != nil {
+	if err := statefile.Skips.In(w.files.cfg.DataDir).WriteJSON(t); err != nil {
 		return fmt.Errorf("write %s: %w", skipsFile, err)
 	}
 	return nil

@@ -4,17 +4,15 @@ package mysqlctl
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl/flavor"
 )
 
@@ -33,9 +31,6 @@ import (
 
 // replicaSideStatuses are the statuses of a replicated event, as an SQL list.
 const replicaSideStatuses = "('REPLICA_SIDE_DISABLED', 'SLAVESIDE_DISABLED')"
-
-// expectedEventsFile is the file in the data directory in which ExpectEvents stores the states of scheduled events.
-const expectedEventsFile = "ha.events"
 
 // EventState records whether a scheduled event should run on the primary.
 type EventState struct {
@@ -141,7 +136,7 @@ func alterEvent(ctx context.Context, h eventHost, e scheduledEvent, status strin
 // returns 0 once EnableEvents has run on a new primary.
 func (s *Events) DisabledEvents(ctx context.Context) (n int, err error) {
 	err = s.conn.readOne(ctx, []any{&n}, "SELECT COUNT(*) FROM information_schema.EVENTS WHERE STATUS IN "+replicaSideStatuses)
-	if fsutil.Exists(s.expectedEventsPath()) {
+	if fsutil.MayExist(s.expectedEventsPath()) {
 		n = max(n, 1)
 	}
 	return n, err
@@ -234,7 +229,7 @@ func (s *Events) RestoreEvents(ctx context.Context) (unknown []EventState, err e
 }
 
 func (s *Events) expectedEventsPath() string {
-	return filepath.Join(s.cfg.DataDir, expectedEventsFile)
+	return filepath.Join(s.cfg.DataDir, statefile.Events.Name)
 }
 
 // ExpectEvents stores the states that events have on the external source, for RestoreEvents.
@@ -249,34 +244,23 @@ func (s *Events) ExpectEvents(ctx context.Context, source []EventState) error {
 		return err
 	}
 	states := eventsByName(source)
-	var expected []EventState
+	expected := []EventState{}
 	for _, e := range events {
 		if x, ok := states[e.eventName]; ok {
 			x.Altered = e.altered
 			expected = append(expected, x)
 		}
 	}
-	text, err := json.Marshal(expected)
-	if err != nil {
-		return err
-	}
-	return fsutil.ReplaceDurably(s.expectedEventsPath(), text, 0o600)
+	return statefile.Events.At(s.expectedEventsPath()).WriteJSON(expected)
 }
 
 func (s *Events) expectedEvents() (map[eventName]EventState, error) {
-	text, err := os.ReadFile(s.expectedEventsPath())
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	var states []EventState
-	if err := json.Unmarshal(text, &states); err != nil {
+	states, _, err := statefile.ReadJSON[[]EventState](statefile.Events.At(s.expectedEventsPath()))
+	if errors.Is(err, statefile.ErrDamaged) {
 		s.log.Warn("ignoring the saved states of scheduled events, because the file is damaged", "path", s.expectedEventsPath(), "err", err)
 		return nil, nil
 	}
-	return eventsByName(states), nil
+	return eventsByName(states), err
 }
 
 func eventsByName(states []EventState) map[eventName]EventState {

@@ -10,19 +10,15 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"ha/mysqlctl/option"
-
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/option"
 )
 
 // A server that lacks flavor.SuperReadOnly runs its enabled events while it is read-only, and an event whose definer
 // is an administrator then writes. Events are still enabled on a former primary and on a copy of the primary.
 // So ha keeps the event scheduler of such a server off until the server accepts writes.
-
-// pausedSchedulerFile exists in the data directory while the event scheduler is off only because the server is read-only.
-const pausedSchedulerFile = "ha.scheduler"
 
 // pausedScheduler remembers that the event scheduler is to run once the server accepts writes.
 type pausedScheduler struct {
@@ -34,7 +30,7 @@ func (p *pausedScheduler) get(dataDir string) bool {
 	if paused := p.now.Load(); paused != nil {
 		return *paused
 	}
-	return fsutil.Exists(filepath.Join(dataDir, pausedSchedulerFile))
+	return statefile.Scheduler.In(dataDir).Marked()
 }
 
 // set saves the state in the background, because a fence must not wait for the disk.
@@ -47,7 +43,7 @@ func (p *pausedScheduler) set(dataDir string, paused bool) {
 func (p *pausedScheduler) save(dataDir string) {
 	p.saving.Lock()
 	defer p.saving.Unlock()
-	if path := filepath.Join(dataDir, pausedSchedulerFile); p.get(dataDir) {
+	if path := filepath.Join(dataDir, statefile.Scheduler.Name); p.get(dataDir) {
 		if f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL, 0o600); err == nil {
 			_ = f.Close()
 		}

@@ -28,11 +28,12 @@ import (
 
 	"ha/internal/coded"
 	"ha/internal/hostnames"
+	"ha/internal/statefile"
 	"ha/router/link"
 	"ha/router/proxy"
 )
 
-const stateFile, clientsFile = "router.json", "clients.json"
+var stateFile, clientsFile = statefile.Router.Name, statefile.RouterClients.Name
 
 type router struct {
 	options Options

@@ -13,11 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 )
 
 // journalFile is the file in .ha that records how far a move of the data files has got. All its future contents are
 // written to separate files in advance, so that each update is a rename, which works even on a full disk.
-const journalFile = "moving"
+var journalFile = statefile.MoveJournal.Name
 
 // move describes a replacement of the data files, as stored in the journal. Out and In are subdirectories of .ha.
 type move struct {
@@ -162,15 +163,12 @@ func (mv mover) writeMarker() {
 // readJournal returns the unfinished move of the data files, if any. It also looks for a journal if the data directory
 // is not a mount point, because an operator may have remounted the disk elsewhere and linked to it.
 func (mv mover) readJournal() (m move, found bool, err error) {
-	text, err := os.ReadFile(mv.place.hidden(journalFile))
-	if absent(err) {
+	m, found, err = statefile.ReadJSON[move](statefile.MoveJournal.At(mv.place.hidden(journalFile)))
+	if !found {
 		return m, false, mv.checkMarker()
 	}
-	if err == nil {
-		err = json.Unmarshal(text, &m)
-	}
 	if err != nil {
-		return m, false, fmt.Errorf("cannot read %s, the journal of an interrupted replacement of the data files: %w", mv.place.hidden(journalFile), err)
+		return m, false, fmt.Errorf("cannot read the journal of an interrupted replacement of the data files: %w", err)
 	}
 	return m, true, nil
 }
@@ -178,10 +176,13 @@ func (mv mover) readJournal() (m move, found bool, err error) {
 // checkMarker returns ErrDiskMissing if the marker file shows that data files were being moved on a disk
 // that is no longer available as the data directory.
 func (mv mover) checkMarker() error {
-	text, err := os.ReadFile(mv.markerFile())
-	dir := strings.TrimSuffix(string(text), "\n")
-	if err != nil || dir == "" {
+	marker := statefile.MoveMarker.At(mv.markerFile())
+	dir, _ := marker.Mark()
+	if dir == "" {
 		return nil // without a complete marker file, no move has begun
+	}
+	if _, _, err := marker.Read(); err != nil {
+		return fmt.Errorf("%w: %w", ErrDiskMissing, err)
 	}
 	advice := "; if the data are no longer needed, remove " + mv.markerFile()
 	if found, _ := exists(filepath.Join(dir, Hidden, journalFile)); found {

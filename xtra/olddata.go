@@ -2,7 +2,6 @@ package xtra
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,6 +15,7 @@ import (
 
 	"ha/internal/fsutil"
 	"ha/internal/platform"
+	"ha/internal/statefile"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/ownschema"
 )
@@ -26,17 +26,9 @@ const maxKept = 3
 // ErrKept means that the limit of kept data directories is reached. Only an operator may remove one.
 var ErrKept = errors.New("too many directories of old data are kept")
 
-// These files in a data directory record the rebuild that created it, the state of its data when a clone replaced
-// them, and whether that clone has passed a data comparison.
-const (
-	leaseFile    = "ha.copy"
-	replacedFile = "ha.replaced"
-	comparedFile = "ha.compared"
-)
-
 // UnverifiedFile exists in a data directory whose rows may differ from the primary's even though the GTID
 // sets are equal. The file contains the reason.
-const UnverifiedFile = datadir.UnverifiedFile
+var UnverifiedFile = datadir.UnverifiedFile
 
 // Replaced describes a node's old data, which a clone has replaced.
 type Replaced struct {
@@ -117,23 +109,16 @@ func (p Place) Mark(lease uint64, r Replaced) error {
 	if err := p.mover().checkIdle(); err != nil { // during an unfinished move, some files of the data directory are in .ha
 		return err
 	}
-	if err := fsutil.ReplaceDurably(filepath.Join(p.fresh(), leaseFile), []byte(strconv.FormatUint(lease, 10)+"\n"), 0o600); err != nil {
+	if err := statefile.CopyLease.In(p.fresh()).Write([]byte(strconv.FormatUint(lease, 10) + "\n")); err != nil {
 		return err
 	}
-	b, err := json.Marshal(replacedNote{Replaced: r, Copied: tables(p.fresh())})
-	if err != nil {
-		return err
-	}
-	return fsutil.ReplaceDurably(filepath.Join(p.DataDir, replacedFile), b, 0o600)
+	return statefile.Replaced.In(p.DataDir).WriteJSON(replacedNote{Replaced: r, Copied: tables(p.fresh())})
 }
 
 // Lease returns the lease number that Mark recorded when the current data were cloned, or 0 if it is unknown.
 func (p Place) Lease() uint64 {
-	b, err := os.ReadFile(filepath.Join(p.DataDir, leaseFile))
-	if err != nil {
-		return 0
-	}
-	n, _ := strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64)
+	text, _, _ := statefile.CopyLease.In(p.DataDir).Read()
+	n, _ := strconv.ParseUint(text, 10, 64)
 	return n
 }
 
@@ -146,23 +131,20 @@ func (p Place) Replaced() (Replaced, bool) {
 }
 
 func (p Place) replacedNote() (note replacedNote) {
-	b, err := os.ReadFile(filepath.Join(p.Old(), replacedFile))
-	if err != nil || json.Unmarshal(b, &note) != nil {
-		return replacedNote{}
-	}
+	note, _, _ = statefile.ReadJSON[replacedNote](statefile.Replaced.In(p.Old())) // data of unknown position are kept
 	return note
 }
 
 // Compared reports whether the current data have passed a data comparison since they replaced the old data.
 func (p Place) Compared() bool {
-	found, _ := exists(filepath.Join(p.Old(), comparedFile))
+	found, _ := exists(statefile.Compared.In(p.Old()).String())
 	return found
 }
 
 // SetCompared records that the current data have passed a data comparison. The record is stored with the
 // old data, so that it cannot be mistaken for the result of a later clone.
 func (p Place) SetCompared() error {
-	return fsutil.ReplaceDurably(filepath.Join(p.Old(), comparedFile), nil, 0o600)
+	return statefile.Compared.In(p.Old()).Write(nil)
 }
 
 // OnlyOld returns the tables, as schema.table, that have files in the old data directory but not in the current one.

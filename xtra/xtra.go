@@ -15,6 +15,7 @@ import (
 
 	"ha/internal/fsutil"
 	"ha/internal/platform"
+	"ha/internal/statefile"
 )
 
 // Errors for use with errors.Is.
@@ -263,7 +264,7 @@ func (p Place) moveOldOut() error {
 // recreatedEmpty reports whether another program, such as systemd-tmpfiles or MySQL's package, created an
 // empty data directory after an interrupted Swap had renamed the real one away.
 func (p Place) recreatedEmpty() bool {
-	marked, err := exists(filepath.Join(p.fresh(), leaseFile))
+	marked, err := exists(filepath.Join(p.fresh(), statefile.CopyLease.Name))
 	if p.IsMountPoint() || !marked || err != nil {
 		return false
 	}

@@ -22,7 +22,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -39,11 +38,6 @@ import (
 )
 
 const (
-	// ownerFile holds the server_uuid of the local mysqld to which the agent's copy of the binary log belongs.
-	ownerFile = "beside"
-	// sourceFile holds the address of the source whose commits the agent acknowledges, so that the agent can
-	// resume acknowledging after a crash.
-	sourceFile = "source"
 	// catchUpWait is how long SealReplica waits for mysqld to receive what its agent has already received.
 	catchUpWait = 10 * time.Millisecond
 	catchUpPoll = time.Millisecond
@@ -74,7 +68,7 @@ type Server struct {
 
 	lock orderLock // held while acknowledging is switched between the agent and mysqld
 
-	owner, source, lost, unsynced *stateFile // see ownerFile, sourceFile, lostSuffix and unsyncedFile
+	owner, source, lost, unsynced *stateFile // see statefile.LogOwner, statefile.LogSource, lostSuffix and statefile.Unsynced.Name
 
 	executed  atomic.Pointer[gtid.Set] // mysqld's gtid_executed at the last poll
 	refillTo  atomic.Pointer[gtid.Set] // what the source had executed after the log was lost; nil if it was not asked
@@ -102,14 +96,7 @@ type polledStatus struct {
 func New(c Config) (*Server, error) {
 	s := &Server{md: c.Mysqld, cfg: c, log: c.Log.Log, polled: make(chan struct{}, 1)}
 	s.executed.Store(&gtid.Set{})
-	var errs [6]error
-	s.owner, errs[0] = readStateFile(filepath.Join(c.Log.Dir, ownerFile), true)
-	s.source, errs[1] = readStateFile(filepath.Join(c.Log.Dir, sourceFile), false)
-	s.lost, errs[2] = readLost(c.Log.Dir)
-	s.unsynced, errs[3] = readStateFile(filepath.Join(c.Log.Dir, unsyncedFile), true)
-	s.probe.passed, errs[4] = readStateFile(filepath.Join(c.Log.Dir, probedFile), false)
-	s.probe.refused, errs[5] = readStateFile(filepath.Join(c.Log.Dir, refusedFile), false)
-	err := errors.Join(errs[:]...)
+	err := s.readStateFiles(c.Log.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -297,7 +284,7 @@ func (s *Server) prepareLog(ctx context.Context) error {
 	return s.owner.set(pos.ServerUUID)
 }
 
-// enter records, in memory and in sourceFile, that the agent now acknowledges the commits of src.
+// enter records, in memory and in statefile.LogSource, that the agent now acknowledges the commits of src.
 func (s *Server) enter(src mysqlctl.Source) {
 	s.acking.Store(true)
 	if err := s.source.set(address(src.Host, src.Port)); err != nil {
@@ -311,7 +298,7 @@ func (s *Server) leave() {
 	s.acking.Store(false)
 }
 
-// stop stops the agent's receiver and clears sourceFile, so that a restarted agent does not resume.
+// stop stops the agent's receiver and clears statefile.LogSource, so that a restarted agent does not resume.
 func (s *Server) stop() {
 	s.own.Stop()
 	s.throttle.release()

@@ -5,34 +5,28 @@ package acks
 import (
 	"context"
 	"errors"
-	"path/filepath"
 
 	"ha/internal/coded"
+	"ha/internal/statefile"
 	"ha/mysqlctl"
 )
 
 // The mark of a lost log is created when the log is found damaged, and removed when the node has received all
 // transactions again. Until then the node may lack rows that it acknowledged, so it refuses to be sealed.
-const (
-	// lostSuffix is appended to the name of the log's directory, so that the mark outlives its removal.
-	lostSuffix = ".lost"
-	// oldLostFile is the mark of releases 0.2.0 and 0.3.0, inside that directory.
-	oldLostFile = "lost"
-)
+//
+// lostSuffix is appended to the name of the log's directory, so that the mark outlives its removal.
+const lostSuffix = ".lost"
 
 var errLost = coded.Refused(coded.CodeLogLost, "the agent's log of acknowledged transactions is damaged")
 
 // readLost reads the mark of the log in dir, and moves that of an earlier release.
-func readLost(dir string) (*stateFile, error) {
-	lost, err := readStateFile(dir+lostSuffix, true)
-	if err != nil {
-		return nil, err
-	}
-	old, err := readStateFile(filepath.Join(dir, oldLostFile), true)
-	if err == nil && old.present() && lost.set("") == nil { // on a full disk the old mark stays
+func readLost(dir string) *stateFile {
+	lost := readMark(statefile.LogLost.At(dir + lostSuffix))
+	old := readMark(statefile.OldLogLost.In(dir))
+	if old.present() && lost.set("") == nil { // on a full disk the old mark stays
 		_ = old.clear() // otherwise the log is refilled once more after the next start
 	}
-	return lost, err
+	return lost
 }
 
 // markLost creates the mark. It also writes the other state files again, because they may be gone with the log's directory.
@@ -46,7 +40,7 @@ func (s *Server) checkOwner() error {
 	if has, _ := s.own.Position(); has.IsEmpty() || s.owner.text() != "" {
 		return nil
 	}
-	s.log.Error("the agent's log cannot be used, because one of its files is missing", "file", s.owner.path)
+	s.log.Error("the agent's log cannot be used, because one of its files is missing or damaged", "file", s.owner.path.String())
 	return s.markLost()
 }
 

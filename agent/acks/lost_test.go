@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ha/internal/polltest"
+	"ha/internal/statefile"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -29,8 +30,8 @@ func TestLostLog(t *testing.T) {
 		damage func()
 	}{
 		{"overwritten", overwrite},
-		{"without its owner", func() { must(t, os.Remove(filepath.Join(dir, ownerFile))) }},
-		{"marked by 0.3.0", func() { must(t, os.WriteFile(filepath.Join(dir, oldLostFile), nil, 0o600)) }},
+		{"without its owner", func() { must(t, os.Remove(filepath.Join(dir, statefile.LogOwner.Name))) }},
+		{"marked by 0.3.0", func() { must(t, os.WriteFile(filepath.Join(dir, statefile.OldLogLost.Name), nil, 0o600)) }},
 		{"removed while lost", func() {
 			overwrite()
 			r.start()

@@ -17,10 +17,6 @@ import (
 // SELinux or a firewall may allow the agent a connection that it refuses to mysqld. So mysqld itself must try: once
 // after each of its starts, its receiver connects to the agent, and then to its source.
 const (
-	// probedFile exists if the running mysqld has passed the test.
-	probedFile = "probed"
-	// refusedFile holds the error of the last test, until one passes.
-	refusedFile  = "refused"
 	probeTimeout = 3 * time.Second
 	// probeRetry is the delay after a test without a result, and probeFailedRetry after a failed one.
 	probeRetry       = time.Minute

@@ -6,11 +6,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"sync"
 	"time"
 
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 )
 
 const (
@@ -23,8 +23,7 @@ const (
 // stateFile is a small file that keeps a value across agent restarts. The value is cached and writes time
 // out, so that acknowledging can still be passed to mysqld when the agent's disk hangs.
 type stateFile struct {
-	path    string
-	durable bool // the file is synced when it is written
+	path statefile.Path
 
 	disk sync.Mutex // held while the file is changed
 
@@ -39,12 +38,38 @@ type stateValue struct {
 	text    string
 }
 
-func readStateFile(path string, durable bool) (*stateFile, error) {
-	text, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
+var serverUUID = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
+
+// readStateFiles reads the state of the log in dir.
+func (s *Server) readStateFiles(dir string) error {
+	ownerPath := statefile.LogOwner.In(dir)
+	owner, _, err := ownerPath.Read()
+	if err != nil && !errors.Is(err, statefile.ErrDamaged) {
+		return err
 	}
-	return &stateFile{path: path, durable: durable, stored: true, value: stateValue{err == nil, strings.TrimSpace(string(text))}}, nil
+	if !serverUUID.MatchString(owner) { // the log must not pass for another server's: see checkOwner
+		owner = ""
+	}
+	s.owner = newStateFile(ownerPath, owner, owner != "")
+
+	sourcePath := statefile.LogSource.In(dir)
+	source, found, _ := sourcePath.Read() // without a source, the agent does not resume
+	s.source = newStateFile(sourcePath, source, found)
+
+	s.lost = readLost(dir)
+	s.unsynced = readMark(statefile.Unsynced.In(dir))
+	s.probe.passed = readMark(statefile.Probed.In(dir))
+	s.probe.refused = readMark(statefile.ProbeRefused.In(dir))
+	return nil
+}
+
+func readMark(path statefile.Path) *stateFile {
+	note, marked := path.Mark()
+	return newStateFile(path, note, marked)
+}
+
+func newStateFile(path statefile.Path, text string, present bool) *stateFile {
+	return &stateFile{path: path, stored: true, value: stateValue{present, text}}
 }
 
 func (n *stateFile) get() stateValue {
@@ -84,7 +109,7 @@ func (n *stateFile) change(v stateValue) error {
 	done := make(chan error, 1)
 	go func() { done <- n.store() }()
 	timeout := writeTimeout
-	if n.durable && v.present {
+	if n.path.Durable() && v.present {
 		timeout = syncTimeout
 	}
 	select {
@@ -104,16 +129,14 @@ func (n *stateFile) store() (err error) {
 	n.disk.Lock()
 	defer n.disk.Unlock()
 	v := n.get()
-	switch err = os.MkdirAll(filepath.Dir(n.path), 0o750); {
+	switch err = os.MkdirAll(filepath.Dir(n.path.String()), 0o750); {
 	case err != nil:
 	case !v.present:
-		if err = os.Remove(n.path); errors.Is(err, fs.ErrNotExist) {
+		if err = os.Remove(n.path.String()); errors.Is(err, fs.ErrNotExist) {
 			err = nil
 		}
-	case n.durable:
-		err = fsutil.ReplaceDurably(n.path, []byte(v.text), 0o644)
 	default:
-		err = fsutil.Replace(n.path, []byte(v.text), 0o644)
+		err = n.path.Write([]byte(v.text))
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -12,12 +12,9 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// unsyncedFile exists while mysqld may not have synced its relay logs, which is the case when the agent
-// acknowledges. After a power loss such relay logs can have gaps, which would block the applier forever.
-// The file lists what mysqld had received until then, and may have acknowledged itself.
-const unsyncedFile = "relay-logs-unsynced"
-
-// markUnsynced creates unsyncedFile.
+// markUnsynced records that mysqld may not sync its relay logs, which is the case when the agent acknowledges. After a
+// power loss such relay logs can have gaps, which would block the applier forever. The mark lists what mysqld had
+// received until then, and may have acknowledged itself.
 func (s *Server) markUnsynced(ctx context.Context) error {
 	if s.unsynced.present() {
 		return s.unsynced.set(s.unsynced.text()) // fails if the last write has failed
@@ -29,7 +26,7 @@ func (s *Server) markUnsynced(ctx context.Context) error {
 	return s.unsynced.set(pos.Received.String())
 }
 
-// relaySynced removes unsyncedFile. It is called when mysqld acknowledges commits, and so syncs its relay logs, again.
+// relaySynced removes that mark. It is called when mysqld acknowledges commits, and so syncs its relay logs, again.
 func (s *Server) relaySynced() {
 	if err := s.unsynced.clear(); err != nil {
 		s.log.Debug("cannot record that relay logs are synced", "err", err)

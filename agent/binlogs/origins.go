@@ -3,20 +3,12 @@
 package binlogs
 
 import (
-	"encoding/json"
-	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/raftfsm"
 )
-
-// originsFile, in the archive directory, lists the other members from which the archive has taken transactions.
-const originsFile = "archive-origins"
 
 // logOrigins knows whose binary logs an archive holds: this node's, and those of the members that filled a gap.
 // The archive may lack updates if the rows of one of them differed from the primary's.
@@ -27,16 +19,9 @@ type logOrigins struct {
 
 // others returns when the archive first took transactions from each other member.
 func (o logOrigins) others() (map[raftfsm.NodeID]time.Time, error) {
-	since := map[raftfsm.NodeID]time.Time{}
-	text, err := os.ReadFile(filepath.Join(o.dir, originsFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return since, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &since)
-	}
-	if err == nil && since == nil {
-		err = errors.New(originsFile + " is damaged")
+	since, found, err := statefile.ReadJSON[map[raftfsm.NodeID]time.Time](statefile.ArchiveOrigins.In(o.dir))
+	if !found {
+		since = map[raftfsm.NodeID]time.Time{}
 	}
 	return since, err
 }
@@ -48,11 +33,7 @@ func (o logOrigins) add(id raftfsm.NodeID) error {
 		return err
 	}
 	since[id] = time.Now().UTC()
-	text, err := json.Marshal(since)
-	if err != nil {
-		return err
-	}
-	return fsutil.ReplaceDurably(filepath.Join(o.dir, originsFile), text, 0o640)
+	return statefile.ArchiveOrigins.In(o.dir).WriteJSON(since)
 }
 
 // lastUnlogged returns when data last changed without reaching the archived logs, or the zero time. It returns the

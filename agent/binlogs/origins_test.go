@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ha/internal/statefile"
 	"ha/raftfsm"
 )
 
@@ -40,7 +41,7 @@ func TestRepairCountsOnlyIfTheArchiveHoldsThatReplicasLogs(t *testing.T) {
 		fill()
 		check("it was repaired after it had filled a gap", at)
 		check("this node was repaired", repair("c"))
-		if err := os.WriteFile(filepath.Join(o.dir, originsFile), []byte("null"), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(o.dir, statefile.ArchiveOrigins.Name), []byte("null"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		check("the origins are unknown", repair("d"))

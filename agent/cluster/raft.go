@@ -14,6 +14,7 @@ import (
 	"ha/internal/coded/codes"
 	"ha/internal/raftnode"
 	"ha/internal/raftnode/state"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )
@@ -38,15 +39,12 @@ func RaftError(err error) error {
 	return coded.Failed("Raft: %w", err)
 }
 
-// raftMarkFile is a file in mysqld's data directory that records how far the Raft store has been written.
-const raftMarkFile = "ha.mark"
-
 // raftMarks returns the files that record how far the Raft store has been written, which reveals a store that was
 // restored from an old copy. They are usually on other file systems than the store.
 func (cn *Conn) raftMarks() []raftnode.MarkFile {
 	files := []raftnode.MarkFile{{Path: filepath.Join(cn.Config.RuntimeDir, "mark-"+string(cn.ID))}}
 	if !cn.Config.Witness {
-		files = append(files, raftnode.MarkFile{Path: filepath.Join(cn.Config.MySQL.DataDir, raftMarkFile), Ready: cn.MysqldRuns}) // an empty directory has to stay empty until mysqld has initialised it
+		files = append(files, raftnode.MarkFile{Path: filepath.Join(cn.Config.MySQL.DataDir, statefile.RaftMark.Name), Ready: cn.MysqldRuns}) // an empty directory has to stay empty until mysqld has initialised it
 	}
 	return files
 }

@@ -45,7 +45,7 @@ func (m Mode) Prepare(c *config.Config, log *slog.Logger) error {
 		return err
 	}
 	if db.User != "" && db.User != "root" && !caps.has(capsOtherUser) {
-		if !db.UserFound || fsutil.Exists(db.DataDir) {
+		if !db.UserFound || fsutil.MayExist(db.DataDir) {
 			return coded.Usage("root lacks the capabilities to run mysqld as %s in this container", db.User).WithHint("Run the container with --user %s.", db.User)
 		}
 		db.User = "root"

@@ -7,6 +7,7 @@ import (
 	"ha/agent/component"
 	"ha/agent/endpoint/address"
 	"ha/agent/endpoint/hook"
+	"ha/internal/statefile"
 	"ha/raftfsm"
 )
 
@@ -31,9 +32,6 @@ func (svc *Addresses) Lead(epoch uint64, held func() bool) (await func(context.C
 // Leave starts to release the addresses.
 func (svc *Addresses) Leave() { svc.mover.Leave() }
 
-// addressState is the file in the agent's data_dir that records which client addresses point to this node.
-const addressState = "addresses.json"
-
 // NewAddresses returns the component that runs the operator's commands to point addresses at the primary,
 // or nil if no addresses are configured.
 func NewAddresses(env *component.Env) *Addresses {
@@ -41,7 +39,7 @@ func NewAddresses(env *component.Env) *Addresses {
 	if len(svc.Config.Addresses) == 0 {
 		return nil
 	}
-	svc.mover = address.New(address.Config{Addresses: svc.Config.Addresses, Env: svc.addressEnv, State: filepath.Join(svc.Config.DataDir, addressState),
+	svc.mover = address.New(address.Config{Addresses: svc.Config.Addresses, Env: svc.addressEnv, State: filepath.Join(svc.Config.DataDir, statefile.Addresses.Name),
 		Record: svc.Cluster.Record, Changed: svc.ReportNow, Log: svc.Log})
 	return svc
 }

@@ -10,6 +10,7 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/endpoint/hook"
+	"ha/internal/statefile"
 	"ha/vip"
 )
 
@@ -23,9 +24,6 @@ func (svc *hooks) Run(ctx context.Context) error          { return svc.runner.Ru
 func (svc *hooks) Promoted(epoch uint64, _ time.Duration) { svc.runner.Opened(epoch) }
 func (svc *hooks) Demoted(bool)                           { svc.runner.Closed() }
 
-// hookState is the file in the data directory that records which hooks have run.
-const hookState = "hooks.json"
-
 // NewHooks returns the component that runs on_promote and on_demote, or nil if neither is configured.
 func NewHooks(env *component.Env) component.Component {
 	svc := &hooks{Env: env}
@@ -35,7 +33,7 @@ func NewHooks(env *component.Env) component.Component {
 	}
 	svc.runner = hook.New(hook.Config{
 		Commands: map[hook.Kind][]string{hook.Promote: h.OnPromote, hook.Demote: h.OnDemote},
-		Timeout:  h.Timeout, State: filepath.Join(svc.Config.DataDir, hookState),
+		Timeout:  h.Timeout, State: filepath.Join(svc.Config.DataDir, statefile.Hooks.Name),
 		Env: func(e hook.Event) []string { return hookEnv(env, e) }, Ended: svc.hookEnded, Log: svc.Log,
 	})
 	return svc

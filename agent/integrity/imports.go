@@ -34,9 +34,10 @@ func (w *Watcher) poll(ctx context.Context, exact bool) {
 		return
 	}
 	if w.findings().ServerUUID != r.ServerUUID { // the data was replaced
-		w.update(func(l *ledger) { *l = ledger{ServerUUID: r.ServerUUID} })
+		w.update(func(l *ledger) { *l = ledger{ServerUUID: r.ServerUUID, Damaged: l.Damaged} })
 	}
 	s, _ := w.cfg.State()
+	w.compareAfterDamage(&s)
 	err := w.advance(ctx, &s, &r, exact)
 	if err != nil {
 		w.cfg.Log.Debug("cannot read the server's GTID sets and binary log names", "err", err)

@@ -4,15 +4,11 @@ package integrity
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"io/fs"
-	"os"
 	"reflect"
 	"slices"
 	"time"
 
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -34,6 +30,8 @@ type ledger struct {
 	DumpLoads *int64 `json:"dump_loads,omitempty"`
 	// Suspects are the members whose data have not been confirmed equal since a mysqldump file was loaded on this node.
 	Suspects []suspect `json:"suspects,omitempty"`
+	// Damaged is set from the time at which an earlier ledger could not be read until a comparison is arranged.
+	Damaged bool `json:"damaged,omitempty"`
 }
 
 // position is a mysqld process's binary log state at one poll.
@@ -60,18 +58,34 @@ func (p position) equivalent(later position) bool {
 	return p.Process == later.Process && !p.rewritten(later) && slices.Equal(p.Executed.UUIDs(), later.Executed.UUIDs())
 }
 
-func readLedger(path string) (l ledger, err error) {
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return l, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &l)
-	}
+func readLedger(path string) (ledger, error) {
+	l, _, err := statefile.ReadJSON[ledger](statefile.Integrity.At(path))
 	if err != nil {
-		return ledger{}, err
+		l.Damaged = true
 	}
-	return l, nil
+	return l, err
+}
+
+// compareAfterDamage has the data compared if findings may have been lost with a damaged ledger.
+func (w *Watcher) compareAfterDamage(s *raftfsm.State) {
+	if !w.findings().Damaged {
+		return
+	}
+	why := w.cfg.File + " was damaged on " + s.Name(w.cfg.Self)
+	switch {
+	case s.External != nil && s.External.Receiver == w.cfg.Self: // `ha cutover` compares its data
+	case s.External == nil && s.Primary == "": // the role is not known yet
+		return
+	case s.Primary == w.cfg.Self:
+		w.suspectAll(s, why)
+	default:
+		if err := w.cfg.Distrust(why); err != nil {
+			w.cfg.Log.Warn("cannot mark this node's data as unverified", "why", why, "err", err)
+			return
+		}
+	}
+	w.update(func(l *ledger) { l.Damaged = false })
+	w.cfg.Notify()
 }
 
 // saveLoop writes the ledger to disk. It runs in its own goroutine, so that a stalled disk does not delay the checks.
@@ -97,13 +111,5 @@ func (w *Watcher) saveLoop(ctx context.Context) {
 	}
 }
 
-func writeLedger(path string, l ledger) error {
-	text, err := json.Marshal(l)
-	if err != nil {
-		return err
-	}
-	if l.Break == nil && l.Skipped == "" && len(l.Suspects) == 0 { // there are no findings that must survive a reboot, so skip the fsync
-		return fsutil.Replace(path, text, 0o600)
-	}
-	return fsutil.ReplaceDurably(path, text, 0o600)
-}
+// writeLedger syncs even a ledger without findings, because a file that a power loss has emptied costs a comparison.
+func writeLedger(path string, l ledger) error { return statefile.Integrity.At(path).WriteJSON(l) }

@@ -3,7 +3,6 @@ package integrity
 import (
 	"context"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -11,10 +10,10 @@ import (
 	"ha/agent/component"
 	"ha/internal/api"
 	"ha/internal/coded"
+	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
 	"ha/raftfsm"
-	"ha/xtra"
 )
 
 type service struct {
@@ -24,9 +23,6 @@ type service struct {
 	announce func(context.Context) (bool, error)
 	hazards  *hazardCheck // nil if watcher is nil
 }
-
-// integrityFile is the file in the agent's data_dir that stores the findings about the server's GTID history.
-const integrityFile = "history.json"
 
 // NewService returns the component that watches this node's data, or nil for a witness. admin is nil in tests that
 // simulate mysqld. announce is called once the data are verified, to tell the cluster that the node may be promoted.
@@ -40,7 +36,7 @@ func NewService(comparer *Comparer, admin *mysqlctl.Server, announce func(contex
 	}
 	svc.hazards = &hazardCheck{find: admin.Monitor.HazardsWithCode, log: svc.Log}
 	peers := NewComparer(comparer.Env) // a second comparer, because the watcher closes its connections after each use
-	svc.watcher = New(Config{Self: svc.ID, File: filepath.Join(svc.Config.DataDir, integrityFile), Server: serverOf(admin), Log: svc.Log,
+	svc.watcher = New(Config{Self: svc.ID, File: filepath.Join(svc.Config.DataDir, statefile.Integrity.Name), Server: serverOf(admin), Log: svc.Log,
 		State: svc.Cluster.Watch, Report: svc.LastReport, CompareTables: peers.tables, CompareRows: peers.rows,
 		Notify: svc.ReportNow,
 		Distrust: func(why string) error {
@@ -59,8 +55,8 @@ func (svc *service) Run(ctx context.Context) error {
 }
 
 func (svc *service) Problems() (out []raftfsm.Problem) {
-	if text, err := os.ReadFile(filepath.Join(svc.Config.MySQL.DataDir, xtra.UnverifiedFile)); err == nil {
-		out = append(out, raftfsm.Problem{Code: coded.CodeUnverified, Text: "its data has not been verified against the primary, so it does not acknowledge commits: " + string(text)})
+	if why, marked := statefile.Unverified.In(svc.Config.MySQL.DataDir).Mark(); marked {
+		out = append(out, raftfsm.Problem{Code: coded.CodeUnverified, Text: "its data has not been verified against the primary, so it does not acknowledge commits: " + why})
 	}
 	if svc.watcher == nil {
 		return out

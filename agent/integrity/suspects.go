@@ -208,12 +208,17 @@ func (w *Watcher) suspectAfterDump(ctx context.Context, s *raftfsm.State) {
 	if !w.countDumps(ctx) || w.findings().Break != nil {
 		return
 	}
+	w.suspectAll(s, "a dump was loaded on "+s.Name(w.cfg.Self))
+}
+
+// suspectAll marks the other members as possibly different until their rows are compared with this primary's.
+func (w *Watcher) suspectAll(s *raftfsm.State, why string) {
 	var all []suspect
 	now := time.Now().UnixMilli()
 	for _, m := range s.DataMembers() {
 		if m.ID != w.cfg.Self && !m.Follower && !s.Outdated(m.ID) {
 			all = append(all, suspect{Gap: raftfsm.Gap{Node: m.ID, Kind: raftfsm.GapDump, Load: now,
-				Text: "a dump was loaded on " + s.Name(w.cfg.Self) + ", and " + m.Name + " has not been compared with it yet"}})
+				Text: why + ", and " + m.Name + " has not been compared with it yet"}})
 		}
 	}
 	w.update(func(l *ledger) { l.Suspects = all })

@@ -13,6 +13,7 @@ import (
 	"ha/agent/node/rebuild"
 	"ha/internal/api"
 	"ha/internal/config/host"
+	"ha/internal/statefile"
 	"ha/internal/verify"
 	"ha/internal/wait"
 	"ha/mysqlctl"
@@ -85,7 +86,7 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 		_ = os.Remove(path)
 		return verifyEvery
 	case s.Primary == svc.ID: // this node replicates from an external source, so there is no primary to compare with
-		if why, _ := os.ReadFile(path); strings.HasPrefix(string(why), mysqlctl.SkippedByHand) {
+		if why, _ := statefile.Unverified.At(path).Mark(); strings.HasPrefix(why, mysqlctl.SkippedByHand) {
 			_ = os.Remove(path) // as after a filter, `ha cutover` compares the data with that source
 		}
 		return verifyEvery

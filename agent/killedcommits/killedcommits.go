@@ -7,9 +7,7 @@ package killedcommits
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -17,26 +15,24 @@ import (
 	"ha/agent/component"
 	"ha/internal/coded"
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
 
-const (
-	// file holds the record, in the agent's data_dir. An operator deletes it to clear the problem. Names that
-	// begin with "killed-" belong to the supervisor, which deletes such files.
-	file       = "doubted-commits.json"
-	checkEvery = time.Second
-)
+const checkEvery = time.Second
 
-// record is what the agent remembers across restarts.
+// record is what the agent remembers across restarts. An operator deletes its file to clear the problem.
 type record struct {
 	// Doubted is the server's position just after the last unacknowledged commit of Epoch.
 	Epoch   uint64   `json:"epoch,omitempty"`
 	Doubted gtid.Set `json:"doubted"`
 	// Lost is the part of such positions that a later primary lacked.
 	Lost gtid.Set `json:"lost"`
+	// Damaged means that an earlier record could not be read.
+	Damaged bool `json:"damaged,omitempty"`
 }
 
 type service struct {
@@ -48,6 +44,7 @@ type service struct {
 	counted atomic.Uint64          // the last report's count of unacknowledged commits
 	seen    atomic.Pointer[record] // from a report, and not yet saved
 	lost    atomic.Pointer[gtid.Set]
+	damaged atomic.Bool
 	wake    chan struct{}
 
 	record record
@@ -63,11 +60,12 @@ func New(env *component.Env, admin *mysqlctl.Server) component.Component {
 }
 
 func load(env *component.Env, survivors func() gtid.Set) *service {
-	svc := &service{Env: env, path: filepath.Join(env.Config.DataDir, file), survivors: survivors, wake: make(chan struct{}, 1)}
-	if text, err := os.ReadFile(svc.path); err == nil {
-		if err := json.Unmarshal(text, &svc.record); err != nil {
-			svc.Log.Warn("cannot read the record of commits that were not acknowledged", "file", svc.path, "err", err)
-		}
+	svc := &service{Env: env, path: filepath.Join(env.Config.DataDir, statefile.DoubtedCommits.Name), survivors: survivors, wake: make(chan struct{}, 1)}
+	var err error
+	svc.record, _, err = statefile.ReadJSON[record](statefile.DoubtedCommits.At(svc.path))
+	if err != nil {
+		svc.Log.Warn("cannot read the record of commits that were not acknowledged", "err", err)
+		svc.record.Damaged = true
 	}
 	return svc
 }
@@ -98,7 +96,9 @@ func (svc *service) Run(ctx context.Context) error {
 
 func (svc *service) step() {
 	rec := &svc.record
-	if !rec.Lost.IsEmpty() && !svc.dirty && !fsutil.Exists(svc.path) {
+	reported := rec.Damaged || !rec.Lost.IsEmpty()
+	if reported && !svc.dirty && !fsutil.MayExist(svc.path) {
+		rec.Damaged = false
 		rec.Lost, svc.dirty = gtid.Set{}, rec.Epoch != 0
 	}
 	if seen := svc.seen.Swap(nil); seen != nil {
@@ -116,6 +116,7 @@ func (svc *service) step() {
 		svc.Log.Warn("confirmed commits may be lost", "what", describe(lost))
 		svc.Cluster.Record(describe(lost) + " (" + coded.CodeKilledCommit + ")")
 	}
+	svc.damaged.Store(rec.Damaged)
 	svc.lost.Store(new(rec.Lost))
 	if svc.dirty {
 		svc.dirty = svc.save() != nil // a full disk has its own problem
@@ -123,11 +124,7 @@ func (svc *service) step() {
 }
 
 func (svc *service) save() error {
-	text, err := json.Marshal(svc.record)
-	if err != nil {
-		return err
-	}
-	return fsutil.ReplaceDurably(svc.path, text, 0o600)
+	return statefile.DoubtedCommits.At(svc.path).WriteJSON(svc.record)
 }
 
 func describe(lost gtid.Set) string {
@@ -136,8 +133,14 @@ func describe(lost gtid.Set) string {
 
 func (svc *service) Problems() []raftfsm.Problem {
 	lost := svc.lost.Load()
-	if lost == nil || lost.IsEmpty() {
+	var text string
+	switch {
+	case lost != nil && !lost.IsEmpty():
+		text = describe(*lost)
+	case svc.damaged.Load():
+		text = "a failover may have lost confirmed commits, whose record is damaged: look for them in `ha events`"
+	default:
 		return nil
 	}
-	return []raftfsm.Problem{{Code: coded.CodeKilledCommit, Text: describe(*lost) + "; when you have checked them: rm " + svc.path}}
+	return []raftfsm.Problem{{Code: coded.CodeKilledCommit, Text: text + "; when you have checked them: rm " + svc.path}}
 }

@@ -3,7 +3,6 @@ package localdb
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -95,7 +94,7 @@ func (v checkedServer) Start(ctx context.Context) error {
 		return component.WithCodeInText(err)
 	}
 	if _, err := host.ReadInheritance(v.ids.Config); err != nil {
-		return fmt.Errorf("the settings that were saved when ha took over this server cannot be read: repair or remove %s, and restart the agent: %w", filepath.Join(v.ids.Config.DataDir, host.InheritedFile), err)
+		return fmt.Errorf("the settings that were saved when ha took over this server cannot be read: %w", err)
 	}
 	return v.Lifecycle.Start(ctx)
 }

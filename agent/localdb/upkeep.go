@@ -7,14 +7,13 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"ha/agent/component"
 	"ha/backup"
 	"ha/internal/api/local"
 	"ha/internal/config/host"
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
@@ -143,8 +142,8 @@ func (svc *upkeep) writeClusterFile() {
 	if !svc.MysqldRuns() {
 		return
 	}
-	if b, err := os.ReadFile(path); err != nil || strings.TrimSpace(string(b)) != svc.Cluster.ClusterID() {
-		if err := fsutil.ReplaceDurably(path, []byte(svc.Cluster.ClusterID()+"\n"), 0o644); err != nil {
+	if id, _, err := statefile.Cluster.In(dir).Read(); err != nil || id != svc.Cluster.ClusterID() {
+		if err := statefile.Cluster.In(dir).Write([]byte(svc.Cluster.ClusterID() + "\n")); err != nil {
 			svc.Log.Warn("cannot write the cluster ID to MySQL's data directory", "path", path, "err", err)
 			return
 		}

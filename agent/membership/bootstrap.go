@@ -3,7 +3,6 @@ package membership
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"io/fs"
 	"net/netip"
 	"os"
@@ -16,10 +15,10 @@ import (
 	"ha/agent/cluster/rpc"
 	"ha/backup"
 	"ha/internal/api"
-	"ha/internal/api/locate"
 	"ha/internal/coded"
 	"ha/internal/config/host"
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/process"
@@ -74,7 +73,7 @@ func (svc *Service) bootstrapCluster(ctx context.Context) error {
 }
 
 // restored reports whether `ha restore` prepared the data for a new cluster.
-func restored(dir string) bool { return fsutil.Exists(filepath.Join(dir, backup.RestoredFile)) }
+func restored(dir string) bool { return statefile.Restored.In(dir).Marked() }
 
 // An agent without --join bootstraps a cluster unless it already belongs to one. A host whose disks were wiped
 // no longer knows its cluster, but the cluster contacts the host within a second. The host records that contact
@@ -98,12 +97,9 @@ func (svc *Service) bootstrapRequested() bool {
 }
 
 // savedPeers returns the addresses of the cluster's agents that this host saved in earlier runs.
-func (svc *Service) savedPeers() (addrs []string) {
-	text, err := os.ReadFile(filepath.Join(svc.Config.DataDir, locate.PeersFile))
-	if err != nil || json.Unmarshal(text, &addrs) != nil {
-		return nil
-	}
-	return addrs
+func (svc *Service) savedPeers() ([]string, error) {
+	addrs, _, err := statefile.ReadJSON[[]string](statefile.Peers.In(svc.Config.DataDir))
+	return addrs, err
 }
 
 // knownPeers returns the other agents through which this host is to rejoin its cluster.
@@ -111,7 +107,8 @@ func (svc *Service) knownPeers() []string {
 	if svc.bootstrapRequested() {
 		return nil
 	}
-	return slices.DeleteFunc(svc.savedPeers(), func(addr string) bool { return addr == svc.Config.Advertise })
+	peers, _ := svc.savedPeers() // checkBeforeBootstrap refuses after an error
+	return slices.DeleteFunc(peers, func(addr string) bool { return addr == svc.Config.Advertise })
 }
 
 // checkBeforeBootstrap returns an error if it is unsafe to create a cluster on this host. If a running cluster
@@ -149,6 +146,9 @@ func (svc *Service) checkBeforeBootstrap(ctx context.Context) (joined bool, err 
 	case svc.conn.Raft.HasState(): // an agent of an earlier release voted in an election after its disk was wiped
 		return false, coded.Refused(coded.CodeTorn, "%s holds Raft election state but no log entries", svc.Config.DataDir).
 			WithHint("start the agent with --join; or, to bootstrap a cluster, move node-id, token and raft.db out of that directory")
+	}
+	if _, err := svc.savedPeers(); err != nil && !svc.bootstrapRequested() {
+		return false, coded.Refused(coded.CodeTorn, "this host has been in a cluster, but %w", err)
 	}
 	return false, svc.checkVIP(ctx)
 }
@@ -259,7 +259,7 @@ func sourceWaits(ctx context.Context, src mysqlctl.Source) (bool, error) {
 // mayBeReplica reports whether the data directory might belong to a replica, even if it has no user schemas. It
 // returns true for an initialized directory that contains relay logs, or whose server ha is taking over.
 func mayBeReplica(dir string, takenOver bool) bool {
-	if !fsutil.Exists(filepath.Join(dir, "auto.cnf")) && !fsutil.Exists(filepath.Join(dir, "master.info")) { // MariaDB has only the second
+	if !fsutil.MayExist(filepath.Join(dir, "auto.cnf")) && !fsutil.MayExist(filepath.Join(dir, "master.info")) { // MariaDB has only the second
 		return false
 	}
 	relayLogs, _ := fs.Glob(os.DirFS(dir), "*relay*.[0-9]*")

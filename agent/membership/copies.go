@@ -6,28 +6,29 @@ package membership
 import (
 	"cmp"
 	"context"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"ha/agent/cluster/rpc"
 	"ha/internal/api"
 	"ha/internal/coded"
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 )
 
 // copyFile, in data_dir, says why this agent was refused as a copy. Without it, a copy that is restarted would be
 // taken for a host that has moved as soon as the original does not answer.
-const copyFile = "refused-as-copy"
+var copyFile = statefile.RefusedAsCopy.Name
 
 // CheckNotCopy fails if another agent with this node's ID answers, or has answered at an earlier start. Call it
 // before Raft starts. It asks other agents only if this one's address has changed.
 func (svc *Service) CheckNotCopy(ctx context.Context) error {
-	if why, err := os.ReadFile(svc.copyPath()); err == nil {
-		return svc.copyError(strings.TrimSpace(string(why)))
+	if why, marked := statefile.RefusedAsCopy.At(svc.copyPath()).Mark(); marked {
+		return svc.copyError(why)
 	}
-	peers := svc.savedPeers()
+	peers, err := svc.savedPeers()
+	if err != nil {
+		svc.Log.Warn("cannot read the addresses of the other agents", "err", err)
+	}
 	if slices.Contains(peers, svc.Config.Advertise) {
 		return nil
 	}
@@ -45,7 +46,7 @@ func (svc *Service) CheckNotCopy(ctx context.Context) error {
 }
 
 func (svc *Service) refuseAsCopy(why string) error {
-	if err := fsutil.ReplaceDurably(svc.copyPath(), []byte(why+"\n"), 0o600); err != nil {
+	if err := statefile.RefusedAsCopy.At(svc.copyPath()).Write([]byte(why + "\n")); err != nil {
 		svc.Log.Error("cannot record that this host is a copy: do not start its agent again", "err", err)
 	}
 	return svc.copyError(why)

@@ -7,10 +7,8 @@ package membership
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -21,9 +19,8 @@ import (
 	"ha/agent/component"
 	"ha/gossip"
 	"ha/internal/api"
-	"ha/internal/api/locate"
 	"ha/internal/coded"
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )
@@ -145,11 +142,7 @@ func (svc *Service) savePeers(ctx context.Context) {
 }
 
 func (svc *Service) writePeers(addrs []string) error {
-	b, err := json.Marshal(addrs)
-	if err != nil {
-		return err
-	}
-	return fsutil.ReplaceDurably(filepath.Join(svc.Config.DataDir, locate.PeersFile), b, 0o600)
+	return statefile.Peers.In(svc.Config.DataDir).WriteJSON(addrs)
 }
 
 // announceInterval is the interval between checks that the cluster knows this node's configuration.

@@ -5,10 +5,9 @@ package notify
 import (
 	"context"
 	"log/slog"
-	"os"
 	"sync"
 
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 )
 
 // File stores one agent's [Outbox] on disk. If the file cannot be written, the Outbox is kept in memory only.
@@ -21,11 +20,11 @@ type File struct {
 
 // OpenFile loads the Outbox that an earlier run of the agent saved.
 func OpenFile(path string, log *slog.Logger) *File {
-	text, err := os.ReadFile(path)
-	if err != nil && !os.IsNotExist(err) {
+	text, _, err := statefile.Notified.At(path).Read()
+	if err != nil {
 		log.Warn("cannot read the notification state", "err", err)
 	}
-	return &File{path: path, log: log, text: string(text)}
+	return &File{path: path, log: log, text: text}
 }
 
 // Read returns a copy of the Outbox.
@@ -47,7 +46,7 @@ func (f *File) Change(_ context.Context, change func(*Outbox)) error {
 		return nil
 	}
 	f.text = text
-	if err := fsutil.Replace(f.path, []byte(text), 0o600); err != nil {
+	if err := statefile.Notified.At(f.path).Write([]byte(text)); err != nil {
 		f.log.Warn("cannot save the notification state", "err", err)
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/statefile"
 	"ha/raftfsm"
 )
 
@@ -25,12 +26,8 @@ func (svc *service) Run(ctx context.Context) error {
 	return nil
 }
 
-const (
-	// recordKey is the key of the shared record that holds the cluster's Outbox.
-	recordKey    = "notify"
-	notifyFile   = "notify.json"
-	notifyShared = "notify-cluster.json"
-)
+// recordKey is the key of the shared record that holds the cluster's Outbox.
+const recordKey = "notify"
 
 // NewService returns the component that sends notifications. Normally only the
 // coordinator sends them. If there is no coordinator, or it sends none, each agent sends a notification about that.
@@ -49,8 +46,8 @@ func (svc *service) send(ctx context.Context, n *config.Notify) {
 		Self: string(svc.ID), By: svc.Config.Name, Cluster: svc.Cluster.ClusterID, Name: n.Name,
 		From: api.Severity(n.Severity), After: n.After, Timeout: n.Timeout, Channels: channels, Log: svc.Log,
 		Sources: []*Source{
-			{Store: file(notifyFile), Poll: svc.pollLocal},
-			{Store: &sharedStore{svc.Env, file(notifyShared)}, Poll: func(ctx context.Context) (Snapshot, bool) {
+			{Store: file(statefile.Notified.Name), Poll: svc.pollLocal},
+			{Store: &sharedStore{svc.Env, file(statefile.ClusterNotified.Name)}, Poll: func(ctx context.Context) (Snapshot, bool) {
 				return svc.pollCluster(ctx, len(channels) > 1)
 			}},
 		},

@@ -9,6 +9,7 @@ import (
 
 	"ha/agent/cluster"
 	"ha/agent/component"
+	"ha/internal/statefile"
 	"ha/raftfsm"
 )
 
@@ -25,7 +26,7 @@ func TestSharedStore(t *testing.T) {
 	}
 	policy := raftfsm.DefaultPolicy()
 	apply(raftfsm.Command{Kind: raftfsm.CmdBootstrap, Cluster: "x", Policy: &policy, Level: 1})
-	path := filepath.Join(t.TempDir(), notifyShared)
+	path := filepath.Join(t.TempDir(), statefile.ClusterNotified.Name)
 	store := &sharedStore{conn.Env, OpenFile(path, slog.New(slog.DiscardHandler))}
 	if err := store.Change(t.Context(), func(b *Outbox) { b.By = "own" }); err != nil {
 		t.Fatal(err)

@@ -92,7 +92,7 @@ type Status struct {
 
 	id       string          // the archive's ID; empty until the archive is opened with a spool
 	begin    gtid.Set        // see Reach.Begin
-	unlogged time.Time       // the last time that was recorded in unloggedFile
+	unlogged time.Time       // the last time that was recorded in statefile.ArchiveUnlogged
 	end      logstore.Extent // the position up to which the log files are durable
 }
 

@@ -9,14 +9,11 @@ import (
 	"path/filepath"
 	"time"
 
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
-
-// completeFile is the file in the archive directory that stores the latest Complete record.
-const completeFile = "complete.json"
 
 // completeEvery is how often an archive that receives no transactions compares its GTID set with the primary's.
 const completeEvery = 10 * time.Second
@@ -30,7 +27,7 @@ type Complete struct {
 
 // Complete returns the latest record of the time up to which the archive has every transaction.
 func (d Dir) Complete(context.Context) (c Complete, err error) {
-	text, err := os.ReadFile(filepath.Join(string(d), completeFile))
+	text, err := os.ReadFile(filepath.Join(string(d), statefile.ArchiveComplete.Name))
 	if err == nil {
 		err = json.Unmarshal(text, &c)
 	}
@@ -51,11 +48,7 @@ func (a *Archive) recordComplete(ctx context.Context) {
 		// Reports have no timestamp, but one that is two numbers later than earlier must be newer than earlierAt.
 		// Require equal GTID sets, because a primary with fewer transactions has been reset and reuses GTID numbers.
 		if r != nil && earlier != nil && r.Run == earlier.Run && r.Seq >= earlier.Seq+2 && st.Has.Equal(r.Executed) {
-			text, err := json.Marshal(Complete{Set: r.Executed, Until: earlierAt.UTC()})
-			if err == nil {
-				err = fsutil.ReplaceDurably(filepath.Join(a.cfg.Dir, completeFile), text, 0o640)
-			}
-			if err != nil {
+			if err := statefile.ArchiveComplete.In(a.cfg.Dir).WriteJSON(Complete{Set: r.Executed, Until: earlierAt.UTC()}); err != nil {
 				a.cfg.Log.Debug("cannot record that the archive has all of the primary's transactions", "err", err)
 			}
 		}

@@ -15,16 +15,18 @@ import (
 	"ha/internal/crypt"
 	"ha/internal/fsutil"
 	"ha/internal/history"
+	"ha/internal/statefile"
 )
 
 const (
-	// historyFile has the line of the history that the logs in a directory belong to.
-	historyFile = "history.json"
 	// historiesDir has a subdirectory for each history that found archive.dir taken by another.
 	historiesDir = "histories"
 	// resetFile was written by release 0.3.0. It identifies the last reset of the GTIDs before the archive began.
 	resetFile = "archive-reset"
 )
+
+// historyFile has the line of the history that the logs in a directory belong to.
+var historyFile = statefile.ArchiveHistory.Name
 
 // lineOf returns the line that an archive's directory names, or nil.
 func lineOf(logs Logs) (line history.Line, err error) {
@@ -32,20 +34,16 @@ func lineOf(logs Logs) (line history.Line, err error) {
 	if dir == "" {
 		return nil, nil
 	}
-	name := filepath.Join(string(dir), historyFile)
-	text, err := os.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err == nil && json.Unmarshal(text, &line) != nil {
-		err = fmt.Errorf("%s is %w", name, ErrDamaged)
+	line, _, err = statefile.ReadJSON[history.Line](statefile.ArchiveHistory.In(string(dir)))
+	if errors.Is(err, statefile.ErrDamaged) {
+		err = fmt.Errorf("the archive is %w: %w", ErrDamaged, err)
 	}
 	return line, err
 }
 
 // label records which history the logs in the directory belong to.
 func (d Dir) label(ctx context.Context, line history.Line) error {
-	if len(line) == 0 || fsutil.Exists(filepath.Join(string(d), historyFile)) {
+	if len(line) == 0 || fsutil.MayExist(filepath.Join(string(d), historyFile)) {
 		return nil
 	}
 	text, err := json.Marshal(line)
@@ -60,7 +58,7 @@ func (d Dir) label(ctx context.Context, line history.Line) error {
 // current history. It gets their end, and the last reset that they know of.
 func DirFor(ctx context.Context, root string, line history.Line, continues func(end Log, reset string) (bool, error)) (string, error) {
 	sub := filepath.Join(root, historiesDir, line.Current().ID)
-	if fsutil.Exists(sub) {
+	if fsutil.MayExist(sub) {
 		return sub, nil
 	}
 	named, err := lineOf(Dir(root))
@@ -72,7 +70,10 @@ func DirFor(ctx context.Context, root string, line history.Line, continues func(
 		if err != nil || len(x.Logs) == 0 || x.Line.Current().ID == line.Current().ID {
 			return root, err
 		}
-		reset, _ := os.ReadFile(filepath.Join(root, resetFile)) // missing if there was none
+		reset, err := os.ReadFile(filepath.Join(root, resetFile))
+		if err != nil && !fsutil.IsAbsent(err) {
+			return root, err
+		}
 		if own, err := continues(x.End(), string(reset)); err != nil || own && len(x.Line) == 0 {
 			return root, err
 		}

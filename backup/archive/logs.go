@@ -13,7 +13,7 @@ import (
 	"strings"
 	"sync"
 
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/logstore"
 )
@@ -103,7 +103,7 @@ func Compare(a, b string) int {
 }
 
 // idFile stores the archive's random id, which tells apart archives whose log files have the same names.
-const idFile = "archive-id"
+var idFile = statefile.ArchiveID.Name
 
 var idMu sync.Mutex // concurrent first calls must return the same id
 
@@ -111,14 +111,11 @@ var idMu sync.Mutex // concurrent first calls must return the same id
 func (d Dir) ID() (string, error) {
 	idMu.Lock()
 	defer idMu.Unlock()
-	name := filepath.Join(string(d), idFile)
-	text, err := os.ReadFile(name)
-	if id := strings.TrimSpace(string(text)); err == nil && id != "" {
-		return id, nil
+	file := statefile.ArchiveID.In(string(d))
+	id, found, err := file.Read()
+	if found && !errors.Is(err, statefile.ErrDamaged) {
+		return id, err
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", err
-	}
-	id := strings.ToLower(rand.Text())
-	return id, fsutil.ReplaceDurably(name, []byte(id+"\n"), 0o640)
+	id = strings.ToLower(rand.Text())
+	return id, file.Write([]byte(id + "\n"))
 }

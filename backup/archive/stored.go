@@ -43,7 +43,7 @@ func NewStored(where string, files Logs, pieces objects.Store, keys crypt.Identi
 
 // Open returns the archive in a directory: a [*Stored] if the directory has pieces, and otherwise a [Dir].
 func Open(dir string, keys crypt.IdentityFile) Logs {
-	if dir == "" || !fsutil.Exists(filepath.Join(dir, PiecesDir)) {
+	if dir == "" || !fsutil.MayExist(filepath.Join(dir, PiecesDir)) {
 		return Dir(dir)
 	}
 	return Dir(dir).stored(keys)

@@ -4,21 +4,13 @@ package archive
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 )
-
-// unloggedFile is the file in the archive directory that lists the periods in which data bypassed the binary log.
-const unloggedFile = "unlogged.json"
 
 const (
 	unloggedEvery = time.Second
@@ -37,13 +29,7 @@ type Span struct {
 // Unlogged returns the periods in which data was written with sql_log_bin=0, oldest first. Binary logs cannot be
 // replayed across such a period, so restoring to a later time needs a backup that began after the period.
 func (d Dir) Unlogged(context.Context) (spans []Span, err error) {
-	text, err := os.ReadFile(filepath.Join(string(d), unloggedFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &spans)
-	}
+	spans, _, err = statefile.ReadJSON[[]Span](statefile.ArchiveUnlogged.In(string(d)))
 	return spans, err
 }
 
@@ -72,11 +58,7 @@ func (d Dir) AddUnlogged(ctx context.Context, since, at time.Time) error {
 	default:
 		return nil
 	}
-	text, err := json.Marshal(spans)
-	if err != nil {
-		return err
-	}
-	return fsutil.ReplaceDurably(filepath.Join(string(d), unloggedFile), text, 0o640)
+	return statefile.ArchiveUnlogged.In(string(d)).WriteJSON(spans)
 }
 
 // recordUnlogged records the periods in which data bypasses the binary log. It runs until ctx is done, even if archiving stops.

@@ -14,16 +14,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
 	"ha/backup"
 	"ha/internal/api"
-	"ha/internal/api/locate"
 	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/config/host"
 	"ha/internal/fsutil"
-	"ha/internal/raftnode"
+	"ha/internal/statefile"
 	"ha/mysqlctl/option"
 	"ha/xtra"
 )
@@ -54,7 +52,7 @@ func InitPod(ctx context.Context, r Release, c *config.Config, out io.Writer) er
 		}
 	}
 	j := &Job{Release: r, out: out}
-	if fsutil.Exists(filepath.Join(c.DataDir, locate.PeersFile)) {
+	if statefile.Peers.In(c.DataDir).Marked() {
 		others := survey(ctx, c.Secret, otherPods(ctx, c))
 		return j.forgetRemoval(c, &others.status)
 	}
@@ -95,7 +93,7 @@ func mounted(c *config.Config, key string) []byte {
 // rememberCluster keeps the agent from creating a cluster, even if the members that have just answered are lost too.
 func rememberCluster(c *config.Config, agents []string) error {
 	text, err := json.Marshal(agents)
-	return errors.Join(err, os.MkdirAll(c.DataDir, 0o700), fsutil.ReplaceDurably(filepath.Join(c.DataDir, locate.PeersFile), text, 0o600))
+	return errors.Join(err, os.MkdirAll(c.DataDir, 0o700), statefile.Peers.In(c.DataDir).Write(text))
 }
 
 // otherPods returns the other agents' addresses, as far as DNS knows them.
@@ -114,9 +112,9 @@ func otherPods(ctx context.Context, c *config.Config) (addresses []string) {
 
 // forgetRemoval sets the state of a removed agent aside. The node then joins as a new member, with its old data.
 func (j *Job) forgetRemoval(c *config.Config, status *api.Status) error {
-	id, _ := os.ReadFile(filepath.Join(c.DataDir, raftnode.IDFile)) // the agent reports a missing file
+	id, _, _ := statefile.NodeID.In(c.DataDir).Read() // the agent reports a missing or damaged file
 	cluster, _ := host.ClusterOfData(c.MySQL.DataDir)
-	if len(id) == 0 || j.surplus(c.Name) || !removed(status, cmp.Or(cluster, status.Cluster), strings.TrimSpace(string(id))) {
+	if len(id) == 0 || j.surplus(c.Name) || !removed(status, cmp.Or(cluster, status.Cluster), id) {
 		return nil
 	}
 	j.print("this node was removed from the cluster, and joins it again")

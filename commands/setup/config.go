@@ -120,7 +120,7 @@ func (h *Host) RecordJoin(ctx context.Context, r Request) error {
 func (n *node) planSecret(p *Plan) (err error) {
 	c := &n.cfg
 	path := c.SecretFile
-	if path == "" || fsutil.Exists(path) {
+	if path == "" || fsutil.MayExist(path) {
 		if err := c.ReadSecret(); err != nil || n.SecretFile == "" {
 			return err
 		}

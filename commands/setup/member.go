@@ -3,7 +3,6 @@ package setup
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -17,6 +16,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/internal/raftnode"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/internal/wire"
 	"ha/raftfsm"
@@ -35,13 +35,12 @@ func fetchStatus(ctx context.Context, secret string, agents []string) (api.Statu
 }
 
 // member reports whether this host's agent has been in a cluster.
-func (n *node) member() bool { return fsutil.Exists(filepath.Join(n.cfg.DataDir, locate.PeersFile)) }
+func (n *node) member() bool { return statefile.Peers.In(n.cfg.DataDir).Marked() }
 
 // alone reports whether this member has started a cluster that no host has joined, as after a forgotten --join.
 func (n *node) alone() bool {
-	var peers []string
-	text, _ := os.ReadFile(filepath.Join(n.cfg.DataDir, locate.PeersFile))
-	return json.Unmarshal(text, &peers) == nil && len(n.cfg.Join) == 0 && !slices.Contains(n.Join, n.cfg.Advertise) &&
+	peers, _, _ := statefile.ReadJSON[[]string](statefile.Peers.In(n.cfg.DataDir))
+	return peers != nil && len(n.cfg.Join) == 0 && !slices.Contains(n.Join, n.cfg.Advertise) &&
 		!slices.ContainsFunc(peers, func(addr string) bool { return addr != n.cfg.Advertise })
 }
 

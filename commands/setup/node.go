@@ -59,7 +59,7 @@ func (h *Host) planNode(ctx context.Context, r Request) (*Plan, error) {
 // planFiles plans the secret and the configuration.
 func (n *node) planFiles(ctx context.Context, p *Plan) (err error) {
 	n.cfg = config.Config{Listen: n.Listen, Witness: n.Witness, SecretFile: n.path(secretFile), DataDir: n.path(dataDir)}
-	configured := fsutil.Exists(n.path(configFile))
+	configured := fsutil.MayExist(n.path(configFile))
 	switch {
 	case configured:
 		if err = n.loadConfig(); err == nil {

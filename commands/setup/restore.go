@@ -5,18 +5,20 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"ha/backup"
 	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl/process"
 	"ha/xtra"
 )
 
 // restoreFile in the agent's data directory holds the [Restore.What] of the last restore that was begun.
-const restoreFile = "setup-restore"
+var restoreFile = statefile.SetupRestore.Name
 
 // Restore is the part of a request that starts the cluster from a backup.
 type Restore struct {
@@ -41,13 +43,13 @@ func (n *node) restored() bool {
 // the operator expects.
 func (n *node) needsRestore() (bool, error) {
 	file := filepath.Join(n.cfg.DataDir, restoreFile)
-	begun, _ := os.ReadFile(file) // usually missing
+	begun, marked := statefile.SetupRestore.At(file).Mark()
 	done := n.member() || n.restored()
 	switch {
-	case n.Restore == nil && len(begun) > 0 && !done:
+	case n.Restore == nil && marked && !done:
 		return false, coded.Refused(coded.CodeNotReady, "the restore of %s has not finished", begun).
 			WithHint("Run that `ha setup --restore` again. To go on without the backup, remove %s.", file)
-	case n.Restore != nil && done && string(begun) != n.Restore.What:
+	case n.Restore != nil && done && begun != strings.TrimSpace(n.Restore.What):
 		return false, coded.Refused(coded.CodeNotEmpty, "this host is already set up with other data, which a restore never replaces").
 			WithHint("Use another host, or see \"Correct a mistake\" in docs/start/install.md. `ha undo` repairs a running cluster.")
 	}

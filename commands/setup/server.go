@@ -98,7 +98,7 @@ func contentsOf(dir string) string {
 	if len(schemas) > 0 {
 		return "data (" + strings.Join(schemas, ", ") + ")"
 	}
-	if relayLogs, _ := fs.Glob(os.DirFS(dir), "*relay*.[0-9]*"); len(relayLogs) > 0 || fsutil.Exists(filepath.Join(dir, "master.info")) {
+	if relayLogs, _ := fs.Glob(os.DirFS(dir), "*relay*.[0-9]*"); len(relayLogs) > 0 || fsutil.MayExist(filepath.Join(dir, "master.info")) {
 		return "a replica"
 	}
 	return ""

@@ -12,6 +12,7 @@ import (
 	"ha/internal/api/locate"
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 )
 
@@ -24,8 +25,8 @@ func JoinRequestFile(path string) string { return path + ".join" }
 // CheckJoinRequest refuses to bootstrap a cluster on a host that the operator wanted to join one. path is the file of c.
 func CheckJoinRequest(c *config.Config, path string) error {
 	file := JoinRequestFile(path)
-	hosts, _ := os.ReadFile(file) // usually missing
-	if len(hosts) == 0 || len(c.Join) > 0 {
+	hosts, marked := statefile.JoinRequest.At(file).Mark()
+	if !marked || len(c.Join) > 0 {
 		return nil
 	}
 	return coded.Refused(coded.CodeNotReady, "`ha setup --join %s` did not put join into %s, so the takeover would start a second cluster", hosts, path).

@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"os"
 	"os/exec"
@@ -28,16 +29,13 @@ import (
 	"ha/internal/config"
 	"ha/internal/config/host"
 	"ha/internal/doctor"
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/internal/wire"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
 	"ha/raftfsm"
 )
-
-// beforeFile is the file in the agent's data directory that records how mysqld was run before the takeover.
-const beforeFile = "before-takeover.json"
 
 // shutdownTimeout is the timeout for a clean shutdown of mysqld, which flushes dirty pages.
 const shutdownTimeout = 10 * time.Minute
@@ -371,7 +369,7 @@ func releaseRelayLog(ctx context.Context, c *config.Config) error {
 func (b before) write(c *config.Config) error {
 	text, err := json.MarshalIndent(b, "", " ")
 	if err == nil {
-		err = fsutil.ReplaceDurably(filepath.Join(c.DataDir, beforeFile), text, 0o600) // the file can contain the replication password
+		err = statefile.BeforeTakeover.In(c.DataDir).Write(text) // the file can contain the replication password
 	}
 	if err != nil {
 		return coded.Failed("record how mysqld was run: %w", err).WithHint("nothing has changed")
@@ -380,9 +378,10 @@ func (b before) write(c *config.Config) error {
 }
 
 func readBefore(c *config.Config) (b before, err error) {
-	text, err := os.ReadFile(filepath.Join(c.DataDir, beforeFile))
-	if err == nil {
-		err = json.Unmarshal(text, &b)
+	file := statefile.BeforeTakeover.In(c.DataDir)
+	b, found, err := statefile.ReadJSON[before](file)
+	if !found {
+		err = fmt.Errorf("%s: %w", file, fs.ErrNotExist)
 	}
 	return b, err
 }

@@ -9,6 +9,7 @@ import (
 	"ha/internal/api/locate"
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/flavor"
 )
@@ -50,9 +51,9 @@ func TestInterrupted(t *testing.T) {
 		resumes bool
 	}{
 		{"no takeover", nil, false},
-		{"no agent yet", map[string]string{beforeFile: record}, true},
-		{"the agent has run", map[string]string{beforeFile: record, locate.PeersFile: ""}, false},
-		{"no start mode", map[string]string{beforeFile: "{}"}, false},
+		{"no agent yet", map[string]string{statefile.BeforeTakeover.Name: record}, true},
+		{"the agent has run", map[string]string{statefile.BeforeTakeover.Name: record, locate.PeersFile: ""}, false},
+		{"no start mode", map[string]string{statefile.BeforeTakeover.Name: "{}"}, false},
 	} {
 		cfg := &config.Config{DataDir: t.TempDir()}
 		for name, text := range c.files {

@@ -7,33 +7,36 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 
-	"ha/internal/api/locate"
 	"ha/internal/config"
 	"ha/internal/raftnode"
+	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/option"
 )
 
-// Files are deleted by name, because these directories may also hold data, backups and the operator's own files.
-var (
-	agentFiles = strings.Fields(`peers.json hosts.json token refused-as-copy doubted-commits.json received.json history.json
-		notify.json notify-cluster.json addresses.json hooks.json mysqld-stopped killed-* repair-account.sql inherited.json
-		mysqld.json backups-adopted.json before-takeover.json takeover.log log.mark settings.json cluster-options.json
-		probe setup-restore log.lost`)
-	runtimeFiles = []string{"lease-*", "mark-*", "started-*.json", "ha-*.sock", "log.mark", locate.NoteFile}
-	serverFiles  = strings.Fields(`ha.cluster ha.mark ha.ca-*.pem ha.unverified ha.crashed ha.unmanaged ha.refill ha.skips ha.restored
-		ha.copy ha.compared ha.replaced ha.origin ha.gtids ha.events ha.server.pem ha.scheduler .ha_* mysqld-auto.cnf.before-ha`)
-)
+// stateFiles returns the names of the files to delete in a place, which may also hold data, backups and the operator's
+// own files. The journal is needed until the last step has finished.
+func stateFiles(place statefile.Place) (patterns []string) {
+	for _, f := range statefile.All() {
+		if f.Place == place && f != statefile.Uninstall {
+			patterns = append(patterns, f.Name)
+		}
+	}
+	return patterns
+}
 
 // removeFiles deletes ha's state and retires its configuration.
 func (u *Uninstall) removeFiles(context.Context) error {
 	c := &u.cfg
 	log := filepath.Join(c.DataDir, "log")
-	err := errors.Join(removeMatching(c.DataDir, agentFiles...), removeMatching(c.RuntimeDir, runtimeFiles...), removeMatching(log, "*"))
+	err := errors.Join(
+		removeMatching(c.DataDir, stateFiles(statefile.Agent)...),
+		removeMatching(c.RuntimeDir, stateFiles(statefile.Runtime)...),
+		removeMatching(c.RuntimeDir, statefile.LogMark.Name, "ha-*.sock"),
+		removeMatching(log, "*"))
 	for _, name := range append(raftnode.Files(), config.UploadDir) { // the latter has only copies of mysqld's logs
 		err = errors.Join(err, os.RemoveAll(filepath.Join(c.DataDir, name)))
 	}
@@ -53,14 +56,14 @@ func (u *Uninstall) removeServerFiles() error {
 	dir := u.cfg.MySQL.DataDir
 	uuid, err := mysqlctl.ServerUUIDIn(dir)
 	if _, ours := gtid.ServerIDOf(uuid); ours {
-		err = removeMatching(dir, "auto.cnf")
+		err = removeMatching(dir, statefile.Identity.Name)
 	}
 	for _, name := range []string{"log_bin_index", "relay_log_index"} {
 		if index := option.Parse(u.Options).Text(name); filepath.IsAbs(index) {
 			err = errors.Join(err, removeMatching(filepath.Dir(index), filepath.Base(index)+".ha"))
 		}
 	}
-	return errors.Join(err, removeMatching(dir, serverFiles...))
+	return errors.Join(err, removeMatching(dir, stateFiles(statefile.Server)...))
 }
 
 // removeMatching deletes the files in dir that match a pattern. It never deletes a directory.

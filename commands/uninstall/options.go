@@ -31,7 +31,7 @@ func placeOptions(read []string, agents string) (myCnf, file string, err error) 
 	myCnf, found := read[0], agents == ""
 	wanted, _ := filepath.EvalSymlinks(agents)
 	for _, name := range read {
-		if fsutil.Exists(name) {
+		if fsutil.MayExist(name) {
 			myCnf = name
 		}
 		found = found || slices.ContainsFunc(included(name), func(path string) bool {

@@ -7,10 +7,8 @@ package uninstall
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,15 +19,12 @@ import (
 	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/raftfsm"
 )
 
-const (
-	// journalFile is in the agent's data directory. It contains passwords.
-	journalFile = "uninstall.json"
-	// retiredSuffix is appended to the name of the configuration file, so that no agent starts by accident.
-	retiredSuffix = ".uninstalled"
-)
+// retiredSuffix is appended to the name of the configuration file, so that no agent starts by accident.
+const retiredSuffix = ".uninstalled"
 
 // journal holds all that the steps need once the agent has stopped.
 type journal struct {
@@ -62,7 +57,7 @@ type Uninstall struct {
 
 // Open reads the configuration at path, and the journal of an interrupted run.
 func Open(path string) (u *Uninstall, err error) {
-	u = &Uninstall{path: path, retired: !fsutil.Exists(path) && fsutil.Exists(path+retiredSuffix)}
+	u = &Uninstall{path: path, retired: !fsutil.MayExist(path) && fsutil.Exists(path+retiredSuffix)}
 	if u.retired {
 		path += retiredSuffix
 	}
@@ -70,11 +65,11 @@ func Open(path string) (u *Uninstall, err error) {
 		return nil, err
 	}
 	u.cfg.SetDefaults()
-	text, err := os.ReadFile(u.journalPath())
-	if err == nil {
-		err = json.Unmarshal(text, &u.journal)
+	u.journal, _, err = statefile.ReadJSON[journal](statefile.Uninstall.In(u.cfg.DataDir))
+	if errors.Is(err, statefile.ErrDamaged) {
+		return nil, coded.Failed("%w", err)
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil {
 		return nil, coded.Failed("read %s: %w", u.journalPath(), err).WithHint("run the command as root")
 	}
 	return u, nil
@@ -83,7 +78,9 @@ func Open(path string) (u *Uninstall, err error) {
 // Finished reports whether an earlier run has done everything.
 func (u *Uninstall) Finished() bool { return u.retired && u.Node == "" }
 
-func (u *Uninstall) journalPath() string { return filepath.Join(u.cfg.DataDir, journalFile) }
+func (u *Uninstall) journalPath() string {
+	return filepath.Join(u.cfg.DataDir, statefile.Uninstall.Name)
+}
 
 func (u *Uninstall) isPrimary() bool { return u.Node == u.Primary.ID }
 
@@ -119,11 +116,7 @@ func (u *Uninstall) Run(ctx context.Context, progress func(string)) error {
 }
 
 func (u *Uninstall) save() error {
-	text, err := json.Marshal(u.journal)
-	if err != nil {
-		return err
-	}
-	return fsutil.ReplaceDurably(u.journalPath(), text, 0o600)
+	return statefile.Uninstall.In(u.cfg.DataDir).WriteJSON(u.journal)
 }
 
 // Steps describes the steps on this host.

@@ -197,7 +197,8 @@ func (m *MySQL) setDefaults(c *Config) {
 	}
 	setDefault(&m.DataDir, filepath.Join(c.DataDir, "mysql"))
 	m.Mysqld, m.DataDir, m.DefaultsFile = absolute(m.Mysqld), absolute(m.DataDir), absolute(m.DefaultsFile)
-	m.setPaths(c.savedPaths())
+	saved, _ := c.SavedPaths() // the agent does not start after an error
+	m.setPaths(saved)
 	m.Socket, m.PidFile, m.LogFile = absolute(m.Socket), absolute(m.PidFile), absolute(m.LogFile)
 	m.setAddress(c)
 	if m.User == "" && os.Geteuid() == 0 {

@@ -2,15 +2,16 @@ package config
 
 import (
 	"cmp"
-	"encoding/json"
 	"os"
 	"path/filepath"
+
+	"ha/internal/statefile"
 )
 
 // PathsFile is a file in the agent's data directory. It records where my.cnf put mysqld's socket, pid file and
 // error log when the agent first started. The agent's configuration overrides these paths. If
 // PathsFile is missing, as after an upgrade, the three files are next to mysqld's data directory.
-const PathsFile = "mysqld.json"
+var PathsFile = statefile.Paths.Name
 
 // Paths are the paths of mysqld's files that other programs on the host use.
 type Paths struct {
@@ -26,11 +27,10 @@ type Paths struct {
 // agents that run side by side.
 func (c *Config) IsSystemAgent() bool { return os.Geteuid() == 0 && c.DataDir == defaultDataDir() }
 
-func (c *Config) savedPaths() (p Paths) {
-	if text, err := os.ReadFile(filepath.Join(c.DataDir, PathsFile)); err == nil {
-		_ = json.Unmarshal(text, &p) // on error the default paths apply
-	}
-	return p
+// SavedPaths reads [PathsFile].
+func (c *Config) SavedPaths() (Paths, error) {
+	p, _, err := statefile.ReadJSON[Paths](statefile.Paths.In(c.DataDir))
+	return p, err
 }
 
 // setPaths fills in the socket, pid file and error log paths that are not configured, from p or with defaults.

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 // Replace writes a file through a temporary one, so that readers never see a partial file. A power loss can
@@ -35,8 +36,8 @@ func Copy(from, to string, old int, mode fs.FileMode) error {
 	return errors.Join(err, out.Sync(), out.Close())
 }
 
-// ReplaceDurably replaces a file so that a crash leaves either the old or the new contents. Use it for every
-// small file that records state.
+// ReplaceDurably replaces a file so that a crash leaves either the old or the new contents. State files
+// are written through package statefile.
 func ReplaceDurably(path string, text []byte, mode fs.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
@@ -78,8 +79,20 @@ func SyncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// Exists reports whether path is known to exist. It does not follow a symbolic link.
+// Exists reports whether path is known to exist. It does not follow a symbolic link. It is false after an I/O error,
+// so use [MayExist] if a missing file would mean that all is well, or would let something be deleted or overwritten.
 func Exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
+}
+
+// MayExist is false only if path is known to be absent. It does not follow a symbolic link.
+func MayExist(path string) bool {
+	_, err := os.Lstat(path)
+	return !IsAbsent(err)
+}
+
+// IsAbsent reports whether err proves that a file does not exist.
+func IsAbsent(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
-	"io/fs"
 	"maps"
 	"net"
 	"net/netip"
@@ -13,12 +11,12 @@ import (
 	"sync"
 	"time"
 
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 )
 
 // File is the name of the file in which an agent or a router saves its book.
-const File = "hosts.json"
+var File = statefile.Hosts.Name
 
 const (
 	refreshInterval = 5 * time.Second
@@ -62,16 +60,9 @@ func (b *Book) refreshAll(hosts []string) {
 }
 
 func (b *Book) load() {
-	var saved map[string][]netip.Addr
-	text, err := os.ReadFile(b.file)
-	if err == nil {
-		err = json.Unmarshal(text, &saved)
-	}
+	saved, _, err := statefile.ReadJSON[map[string][]netip.Addr](statefile.Hosts.At(b.file))
 	if err != nil {
-		if !errors.Is(err, fs.ErrNotExist) {
-			b.log.Warn("ignoring the saved addresses of host names", "file", b.file, "err", err)
-		}
-		return
+		b.log.Warn("ignoring the saved addresses of host names", "err", err)
 	}
 	for name, addrs := range saved {
 		b.entry(name).answer = addrs
@@ -89,7 +80,7 @@ func (b *Book) keepSaved(ctx context.Context) {
 		}
 		text, err := json.Marshal(b.all())
 		if err == nil && !bytes.Equal(text, written) {
-			err = fsutil.ReplaceDurably(b.file, text, 0o600)
+			err = statefile.Hosts.At(b.file).Write(text)
 		}
 		if err == nil {
 			written = text

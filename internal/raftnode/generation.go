@@ -7,9 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -17,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"ha/internal/coded"
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/raftfsm"
 )
 
@@ -69,10 +66,7 @@ func ParseGeneration(s string) Generation {
 	return l
 }
 
-// generationFile is the file in the Raft directory that holds the recovery generation.
-const generationFile = "lineage.json"
-
-// generationStore holds the latest recovery of the Raft group that this node knows of, and persists it in generationFile.
+// generationStore holds the latest recovery of the Raft group that this node knows of, and persists it in statefile.Lineage.
 type generationStore struct {
 	dir, id string
 
@@ -90,25 +84,18 @@ type pendingRecovery struct {
 	Note json.RawMessage `json:"note,omitempty"`
 }
 
-// generationRecord is the content of generationFile.
+// generationRecord is the content of statefile.Lineage.
 type generationRecord struct {
 	Generation
 	Form *pendingRecovery `json:"form,omitempty"`
 }
 
-// openGenerationStore loads generationFile from dir. It returns [ErrGivenUp] if a recovery excluded this node.
+// openGenerationStore loads statefile.Lineage from dir. It returns [ErrGivenUp] if a recovery excluded this node.
 func openGenerationStore(dir, id string) (*generationStore, error) {
 	a := &generationStore{dir: dir, id: id}
-	b, err := os.ReadFile(filepath.Join(dir, generationFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return a, nil
-	}
-	var s generationRecord
-	if err == nil {
-		err = json.Unmarshal(b, &s)
-	}
+	s, _, err := statefile.ReadJSON[generationRecord](statefile.Lineage.In(dir))
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", ErrIncomplete, generationFile, err)
+		return nil, fmt.Errorf("%w: %w", ErrIncomplete, err)
 	}
 	a.current, a.pending = s.Generation, s.Form
 	if a.current.Excludes(id) {
@@ -117,13 +104,13 @@ func openGenerationStore(dir, id string) (*generationStore, error) {
 	return a, nil
 }
 
-// write replaces generationFile durably. The caller holds a.mu.
+// write replaces statefile.Lineage durably. The caller holds a.mu.
 func (a *generationStore) write(s generationRecord) error {
 	b, err := json.Marshal(s)
 	if err != nil {
 		return err
 	}
-	return fsutil.ReplaceDurably(filepath.Join(a.dir, generationFile), append(b, '\n'), 0o600)
+	return statefile.Lineage.In(a.dir).Write(append(b, '\n'))
 }
 
 func (a *generationStore) get() Generation {

@@ -8,13 +8,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
+	"regexp"
 
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 )
 
 // IDFile is the file in the Raft directory that holds the node id.
-const IDFile = "node-id"
+var IDFile = statefile.NodeID.Name
 
 // LoadOrCreateID returns the node id stored in dir; fresh reports whether it was just created. If the
 // Raft store is missing, the id is replaced, because a node that lost its log must not vote under its old
@@ -23,12 +24,15 @@ func LoadOrCreateID(dir string) (id string, fresh bool, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", false, fmt.Errorf("raft directory: %w", err)
 	}
-	b, err := os.ReadFile(filepath.Join(dir, IDFile))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	hasStore := fsutil.MayExist(filepath.Join(dir, boltFile))
+	id, err = readID(dir)
+	if errors.Is(err, statefile.ErrDamaged) {
+		if hasStore {
+			return "", false, fmt.Errorf("%w: %w", ErrIncomplete, err)
+		}
+	} else if err != nil {
 		return "", false, fmt.Errorf("node id: %w", err)
 	}
-	id = strings.TrimSpace(string(b))
-	hasStore := fsutil.Exists(filepath.Join(dir, boltFile))
 	hasSnaps, err := hasEntries(filepath.Join(dir, snapshotDir))
 	switch {
 	case err != nil:
@@ -41,10 +45,22 @@ func LoadOrCreateID(dir string) (id string, fresh bool, err error) {
 		return "", false, fmt.Errorf("%w: %s has snapshots but no store", ErrIncomplete, dir)
 	}
 	id = newID()
-	if err := fsutil.ReplaceDurably(filepath.Join(dir, IDFile), []byte(id+"\n"), 0o600); err != nil {
+	if err := statefile.NodeID.In(dir).Write([]byte(id + "\n")); err != nil {
 		return "", false, fmt.Errorf("node id: %w", err)
 	}
 	return id, true, nil
+}
+
+var validID = regexp.MustCompile(`^[0-9a-f]{16}$`)
+
+// readID returns the node id in dir, or "" if there is none.
+func readID(dir string) (string, error) {
+	file := statefile.NodeID.In(dir)
+	id, _, err := file.Read()
+	if id != "" && !validID.MatchString(id) {
+		return "", file.Damaged(errors.New("it does not hold 16 hex digits"))
+	}
+	return id, err
 }
 
 // newID returns 16 hex digits: enough to avoid collisions, few enough to read aloud.

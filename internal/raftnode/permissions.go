@@ -7,10 +7,12 @@ import (
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
+
+	"ha/internal/statefile"
 )
 
 // Files returns the names of this package's files in the Raft directory.
-func Files() []string { return []string{IDFile, boltFile, snapshotDir, generationFile} }
+func Files() []string { return []string{IDFile, boltFile, snapshotDir, statefile.Lineage.Name} }
 
 // MakePrivate removes group and other permissions from path, recursively. It ignores missing files.
 func MakePrivate(path string) error {

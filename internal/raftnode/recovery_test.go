@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ha/internal/polltest"
+	"ha/internal/statefile"
 )
 
 // fatals collects the nodes' fatal errors.
@@ -179,7 +180,7 @@ func TestRecoveryInterrupted(t *testing.T) {
 					t.Error("given up twice at once")
 				}
 				g.crash("a")
-				journal := filepath.Join(g.dir, "a", generationFile)
+				journal := filepath.Join(g.dir, "a", statefile.Lineage.Name)
 				before := must(os.ReadFile(journal))
 				if at != "written down" {
 					g.partialRecovery("a", at == "log removed")
@@ -319,7 +320,7 @@ func TestGenerationFileCorrupt(t *testing.T) {
 	inBubble(t, func(t *testing.T, g *group) {
 		g.bootstrap("a")
 		g.stop("a")
-		if err := os.WriteFile(filepath.Join(g.dir, "a", generationFile), []byte(`{"number":1,`), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(g.dir, "a", statefile.Lineage.Name), []byte(`{"number":1,`), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if err := g.tryOpen("a"); !errors.Is(err, ErrIncomplete) {

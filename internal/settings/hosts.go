@@ -1,26 +1,20 @@
 package settings
 
 import (
-	"encoding/json"
 	"maps"
-	"os"
-	"path/filepath"
 	"strconv"
 	"time"
 
 	"ha/internal/config"
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/internal/wire"
 )
 
 // Hosts is the section with mysqld's options, the notifications and the HTTP endpoints.
 const Hosts = "hosts"
 
-const (
-	// revisionKey is the value of Hosts that grows with each change. A Raft index would start again after a recovery.
-	revisionKey = "revision"
-	copyFile    = "settings.json"
-)
+// revisionKey is the value of Hosts that grows with each change. A Raft index would start again after a recovery.
+const revisionKey = "revision"
 
 // Revision orders the versions of the section Hosts. It is 0 if nothing was ever set.
 func (s Section) Revision() int64 {
@@ -65,19 +59,14 @@ type Copy struct {
 	Cluster string `json:"cluster"`
 }
 
-// ReadCopy reads the copy in an agent's data directory. It returns the zero value if there is none.
+// ReadCopy reads the copy in an agent's data directory. It returns the zero value if none can be read, which
+// any settings in the replicated state replace.
 func ReadCopy(dir string) (c Copy) {
-	if text, err := os.ReadFile(filepath.Join(dir, copyFile)); err != nil || json.Unmarshal(text, &c) != nil {
-		return Copy{}
-	}
+	c, _, _ = statefile.ReadJSON[Copy](statefile.Settings.In(dir))
 	return c
 }
 
 // Write saves the copy in an agent's data directory.
 func (c Copy) Write(dir string) error {
-	text, err := json.Marshal(c)
-	if err != nil {
-		return err
-	}
-	return fsutil.ReplaceDurably(filepath.Join(dir, copyFile), text, 0o600)
+	return statefile.Settings.In(dir).WriteJSON(c)
 }

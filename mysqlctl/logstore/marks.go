@@ -11,11 +11,12 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"ha/internal/statefile"
 	"ha/mysqlctl/binlog"
 )
 
 // markFile is the name of the file that records how much of the stored binary log has been synced to disk.
-const markFile = "log.mark"
+var markFile = statefile.LogMark.Name
 
 // Extent is a position in a store's log files. The zero value lies before the first file.
 type Extent struct {

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/internal/statefile"
 	"ha/router/protocol"
 )
 
@@ -107,7 +108,7 @@ func (c *clients) setWilling(kind clientKind, willing bool) {
 		}
 	}
 	data, _ := json.Marshal(kinds)
-	if err := os.WriteFile(c.file, data, 0o600); err != nil { // only a hint, so logins do not wait for a sync
+	if err := statefile.RouterClients.At(c.file).Write(data); err != nil { // only a hint, so logins do not wait for a sync
 		c.log.Warn("cannot save which clients send their password", "err", err, "fix", "make --state-dir writable")
 	}
 }

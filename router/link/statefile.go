@@ -4,15 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io/fs"
 	"log/slog"
 	"maps"
-	"os"
 	"reflect"
 	"slices"
 	"sync/atomic"
 
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 )
 
@@ -36,13 +34,9 @@ func newStateFile(path string, seeds []string, log *slog.Logger) *stateFile {
 
 // load returns the stored knowledge, or none if the file is damaged or the router has been pointed at other agents.
 func (f *stateFile) load() knowledge {
-	text, err := os.ReadFile(f.path)
-	if f.path == "" || errors.Is(err, fs.ErrNotExist) {
+	s, found, err := statefile.ReadJSON[storedState](statefile.Router.At(f.path))
+	if !found {
 		return knowledge{}
-	}
-	var s storedState
-	if err == nil {
-		err = json.Unmarshal(text, &s)
 	}
 	known := s.Seeds
 	for _, m := range s.Cluster.Members {
@@ -81,7 +75,7 @@ func (f *stateFile) run(ctx context.Context) {
 			written = k
 			text, err := json.Marshal(storedState{f.seeds, *k})
 			if err == nil {
-				err = fsutil.ReplaceDurably(f.path, append(text, '\n'), 0o600)
+				err = statefile.Router.At(f.path).Write(append(text, '\n'))
 			}
 			if err != nil {
 				f.log.Warn("cannot write the state file, so the next start needs a configured agent", "file", f.path, "err", err)

@@ -10,24 +10,22 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
-	"io/fs"
 	"net"
-	"os"
-	"path/filepath"
 	"time"
 
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 )
-
-const certificateFile = "server.pem"
 
 // certificate loads or creates the TLS certificate with which the log is served to replicas.
 func certificate(dir, host string) (tls.Certificate, error) {
-	text, err := os.ReadFile(filepath.Join(dir, certificateFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		if text, err = makeCertificate(host); err == nil {
-			err = fsutil.ReplaceDurably(filepath.Join(dir, certificateFile), text, 0o600)
-		}
+	file := statefile.LogCertificate.In(dir)
+	saved, _, _ := file.Read() // a damaged certificate is replaced
+	if pair, err := tls.X509KeyPair([]byte(saved), []byte(saved)); err == nil {
+		return pair, nil
+	}
+	text, err := makeCertificate(host)
+	if err == nil {
+		err = file.Write(text)
 	}
 	if err != nil {
 		return tls.Certificate{}, err

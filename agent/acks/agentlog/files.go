@@ -7,27 +7,25 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/logstore"
 )
 
-const (
-	uuidFile         = "server-uuid"
-	quarantineSubdir = "put-aside"
-)
+const quarantineSubdir = "put-aside"
 
 // readUUID returns the log's UUID, and creates one for a new log. A node that has lost its disk thus gets a
 // new UUID, and the cluster does not assume that it still has the transactions that it acknowledged.
 func readUUID(dir string) (string, error) {
-	text, err := os.ReadFile(filepath.Join(dir, uuidFile))
-	if id := strings.TrimSpace(string(text)); err == nil && id != "" {
+	const uuidLength = 36
+	id, _, err := statefile.LogUUID.In(dir).Read()
+	if len(id) == uuidLength {
 		return id, nil
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil && !errors.Is(err, statefile.ErrDamaged) {
 		return "", err
 	}
 	return newUUID(dir)
@@ -38,7 +36,7 @@ func newUUID(dir string) (string, error) {
 	_, _ = rand.Read(b[:]) // never fails: crypto/rand aborts the program instead
 	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
 	id := fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
-	return id, fsutil.ReplaceDurably(filepath.Join(dir, uuidFile), []byte(id+"\n"), 0o644)
+	return id, statefile.LogUUID.In(dir).Write([]byte(id + "\n"))
 }
 
 // reopen closes the log's files and opens them again. If synced transactions are missing or unreadable, it starts a

@@ -2,17 +2,13 @@ package address
 
 import (
 	"crypto/sha256"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
 	"strings"
 	"sync"
 
 	"ha/internal/config"
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 )
 
 // state lists the addresses that were moved to this node and not released. It is saved to a file to survive restarts.
@@ -37,12 +33,9 @@ func hashOf(command []string) string {
 
 // readState loads the state file. If the file is unreadable, the state is empty and the addresses are moved again.
 func readState(path string, log *slog.Logger) *state {
-	s := &state{path: path, log: log, taken: make(map[string]taken)}
-	text, err := os.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(text, &s.taken)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	saved, _, err := statefile.ReadJSON[map[string]taken](statefile.Addresses.At(path))
+	s := &state{path: path, log: log, taken: saved}
+	if err != nil {
 		log.Warn("cannot read the address state", "err", err)
 	}
 	if s.taken == nil {
@@ -78,11 +71,7 @@ func (s *state) change(apply func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	apply()
-	text, err := json.Marshal(s.taken)
-	if err == nil {
-		err = fsutil.Replace(s.path, text, 0o600)
-	}
-	if err != nil {
+	if err := statefile.Addresses.At(s.path).WriteJSON(s.taken); err != nil {
 		s.log.Warn("cannot save the address state", "err", err)
 	}
 }

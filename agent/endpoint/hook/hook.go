@@ -5,16 +5,14 @@ package hook
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
-	"os"
 	"strings"
 	"sync"
 	"time"
 
-	"ha/internal/fsutil"
 	"ha/internal/program"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 )
 
@@ -89,9 +87,7 @@ type Runner struct {
 // New returns a Runner that knows from cfg.State which hook ran last. If that file is unreadable, the hook may run again.
 func New(cfg Config) *Runner {
 	r := &Runner{cfg: cfg, wake: make(chan struct{}, 1)}
-	if b, err := os.ReadFile(cfg.State); err == nil && json.Unmarshal(b, &r.last) != nil {
-		r.last = Event{}
-	}
+	r.last, _, _ = statefile.ReadJSON[Event](statefile.Hooks.At(cfg.State))
 	return r
 }
 
@@ -183,11 +179,7 @@ func Exec(ctx context.Context, argv, env []string, timeout time.Duration) Result
 
 // save writes the event to the state file. If that fails, a restarted agent may repeat the hook.
 func (r *Runner) save(e Event) {
-	b, err := json.Marshal(e)
-	if err == nil {
-		err = fsutil.Replace(r.cfg.State, b, 0o600)
-	}
-	if err != nil {
+	if err := statefile.Hooks.At(r.cfg.State).WriteJSON(e); err != nil {
 		r.cfg.Log.Warn("cannot save the hook state", "err", err)
 	}
 }

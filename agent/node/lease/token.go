@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/internal/fsutil"
 	"ha/internal/platform"
+	"ha/internal/statefile"
 	"ha/raftfsm"
 )
 
@@ -101,7 +101,7 @@ type Tokens struct {
 }
 
 // TokenFile is the name of the token file.
-const TokenFile = "token"
+var TokenFile = statefile.Token.Name
 
 // OpenTokens opens the token file in dir, or creates it for a new node.
 func OpenTokens(dir string) (*Tokens, error) {
@@ -127,7 +127,7 @@ func OpenTokens(dir string) (*Tokens, error) {
 func createTokenFile(path string) error {
 	file := make([]byte, 2*SlotSize)
 	copy(file, encodeSlot(1, Stored{Role: RoleNone}))
-	return fsutil.ReplaceDurably(path, file, 0o600)
+	return statefile.Token.At(path).Write(file)
 }
 
 func loadTokens(f File) (*Tokens, error) {

@@ -14,7 +14,7 @@ import (
 
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/conn"
@@ -26,10 +26,11 @@ const (
 	loginEvery = 10 * time.Second
 	// DeadlockedAfter is how long a replica may hang in one of the agent's statements before the agent kills mysqld.
 	DeadlockedAfter = time.Minute
-	// repairFile, in the agent's data directory, has the statements that restore the agent's account. It
-	// exists while mysqld refuses that account.
-	repairFile = "repair-account.sql"
 )
+
+// repairFile, in the agent's data directory, has the statements that restore the agent's account. It
+// exists while mysqld refuses that account.
+var repairFile = statefile.RepairAccount.Name
 
 // checks holds the latest results of the periodic checks of mysqld.
 type checks struct {
@@ -95,7 +96,7 @@ func (o *Observer) offerRepair(ctx context.Context, wanted bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, supervisor.AdoptTimeout)
 	defer cancel()
 	script, err := o.md.Options.RepairScript(ctx)
-	return err == nil && fsutil.ReplaceDurably(file, []byte(script), 0o600) == nil
+	return err == nil && statefile.RepairAccount.At(file).Write([]byte(script)) == nil
 }
 
 // killIfDeadlocked kills a replica's mysqld that hangs in one of the agent's statements, because it would never

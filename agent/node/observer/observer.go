@@ -92,7 +92,7 @@ type Observer struct {
 	trigger chan struct{} // send a report now
 	// writable is the time until which the agent itself kept a replica writable. Earlier polls do not fence it.
 	writable atomic.Int64
-	saving   atomic.Bool // receivedFile is being written
+	saving   atomic.Bool // statefile.Received is being written
 
 	mu             sync.Mutex
 	seen           bool // a poll of this mysqld has succeeded

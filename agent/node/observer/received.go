@@ -7,13 +7,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 )
-
-// receivedFile is the file in the agent's data_dir that keeps a receivedSoFar across restarts of the agent.
-const receivedFile = "received.json"
 
 // receivedSoFar remembers what mysqld has received in this epoch while it was acknowledging. An operator can make
 // mysqld discard its relay log, with RESET REPLICA or on MariaDB with STOP SLAVE and START SLAVE. The server then
@@ -24,7 +21,7 @@ type receivedSoFar struct {
 	Set    gtid.Set `json:"set"`
 
 	source string   // the UUID of the source to which mysqld has been connected in this epoch
-	saved  gtid.Set // Set as it was last written to receivedFile
+	saved  gtid.Set // Set as it was last written to statefile.Received
 }
 
 // add records the result of a poll. A new epoch starts again, because its floor has all that was acknowledged before.
@@ -58,7 +55,7 @@ func (o *Observer) OnceReceived(epoch uint64, pos mysqlctl.Position) gtid.Set {
 
 // loadReceived returns what an earlier agent has saved in dir, if anything.
 func loadReceived(dir string) (r receivedSoFar) {
-	if text, err := os.ReadFile(filepath.Join(dir, receivedFile)); err != nil || json.Unmarshal(text, &r) != nil {
+	if text, err := os.ReadFile(filepath.Join(dir, statefile.Received.Name)); err != nil || json.Unmarshal(text, &r) != nil {
 		return receivedSoFar{}
 	}
 	r.saved = r.Set
@@ -79,11 +76,7 @@ func (o *Observer) noteReceived(epoch uint64, st mysqlctl.Status) {
 	}
 	o.sends.Go(func() {
 		defer o.saving.Store(false)
-		text, err := json.Marshal(r)
-		if err == nil {
-			err = fsutil.ReplaceDurably(filepath.Join(o.cfg.DataDir, receivedFile), text, 0o600)
-		}
-		if err != nil { // the next poll tries again
+		if err := statefile.Received.In(o.cfg.DataDir).WriteJSON(r); err != nil { // the next poll tries again
 			o.log.Debug("cannot save which transactions mysqld has received", "err", err)
 			return
 		}

@@ -3,10 +3,7 @@
 package rebuild
 
 import (
-	"os"
-	"path/filepath"
-	"strings"
-
+	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/xtra"
 )
@@ -23,8 +20,8 @@ func reasonToKeep(p xtra.Place, old xtra.Replaced) string {
 
 // knownDifference describes a known or suspected difference between the old data and the rebuilt data, or returns "".
 func knownDifference(p xtra.Place, old xtra.Replaced) string {
-	if text, err := os.ReadFile(filepath.Join(p.Old(), xtra.UnverifiedFile)); err == nil {
-		return "the old data were never verified to match the primary (" + strings.TrimSpace(string(text)) + ")"
+	if why, marked := statefile.Unverified.In(p.Old()).Mark(); marked {
+		return "the old data were never verified to match the primary (" + why + ")"
 	}
 	if old.Unlogged {
 		if only := p.OnlyOld(); len(only) > 0 {

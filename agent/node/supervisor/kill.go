@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 )
 
 // This file is the only place that sends SIGKILL to a member's mysqld. A kill costs a crash recovery
@@ -116,7 +116,7 @@ func KillWithoutAgent(ctx context.Context, md Killable, pid int, dataDir string,
 	if err := sendKill(ctx, md); err != nil {
 		return err
 	}
-	_ = fsutil.ReplaceDurably(killFile(dataDir), []byte(text), 0o600) // a full disk must not fail the shutdown
+	_ = statefile.Killed.At(killFile(dataDir)).Write([]byte(text)) // a full disk must not fail the shutdown
 	return nil
 }
 

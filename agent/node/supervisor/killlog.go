@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ha/agent/node/internal/nodeutil"
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 )
 
@@ -58,10 +58,12 @@ func openKillLog(dir string, log *slog.Logger) *killLog {
 			continue
 		}
 		file := filepath.Join(dir, e.Name())
-		if text, err := os.ReadFile(file); err == nil && len(text) > 0 {
-			k.queue = append(k.queue, unrecorded{string(text), file, saved})
-		} else if err == nil { // the disk was full
-			_ = os.Remove(file)
+		text, found, err := statefile.Killed.At(file).Read()
+		if err != nil {
+			text = "mysqld was killed for an unknown reason: " + err.Error()
+		}
+		if found {
+			k.queue = append(k.queue, unrecorded{text, file, saved})
 		}
 	}
 	return k
@@ -83,7 +85,7 @@ func (k *killLog) add(pid int, text string) bool {
 	k.queue = append(k.queue, u)
 	go func() {
 		defer close(u.saved)
-		if err := fsutil.ReplaceDurably(u.file, []byte(u.text), 0o600); err != nil {
+		if err := statefile.Killed.At(u.file).Write([]byte(u.text)); err != nil {
 			k.log.Warn("cannot save the record that mysqld was killed: the event is lost if the agent stops before reporting it", "err", err)
 		}
 	}()

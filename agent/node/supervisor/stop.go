@@ -9,22 +9,16 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"ha/internal/coded"
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )
 
-const (
-	// stoppedFile, in the agent's data directory, records who stopped mysqld. No agent starts mysqld while
-	// it exists.
-	stoppedFile = "mysqld-stopped"
-	// ManualStartEvery is how often to check whether a mysqld that is kept down was started by other means.
-	ManualStartEvery = 2 * time.Second
-)
+// ManualStartEvery is how often to check whether a mysqld that is kept down was started by other means.
+const ManualStartEvery = 2 * time.Second
 
 // ErrStillRunning means that Stop failed and mysqld is still running.
 var ErrStillRunning = errors.New("mysqld is still running")
@@ -32,15 +26,15 @@ var ErrStillRunning = errors.New("mysqld is still running")
 // ErrLeftDown means that mysqld is not started before the node's maintenance ends.
 var ErrLeftDown = errors.New("mysqld is not started during maintenance")
 
-func (s *Supervisor) stopFile() string { return filepath.Join(s.cfg.DataDir, stoppedFile) }
+func (s *Supervisor) stopFile() string { return filepath.Join(s.cfg.DataDir, statefile.Stopped.Name) }
 
 // StoppedBy returns who stopped mysqld, or "" if it was not stopped.
 func (s *Supervisor) StoppedBy() string {
-	text, err := os.ReadFile(s.stopFile())
-	if err != nil {
+	by, found, _ := statefile.Stopped.At(s.stopFile()).Read() // a damaged file only lacks the name
+	if !found {
 		return ""
 	}
-	return cmp.Or(strings.TrimSpace(string(text)), "somebody")
+	return cmp.Or(by, "somebody")
 }
 
 // Stop shuts mysqld down cleanly and keeps it down. If by (the operator's name) is set, mysqld also stays down when
@@ -54,7 +48,7 @@ func (s *Supervisor) Stop(ctx context.Context, by string, beforeStop func()) err
 		s.stopping = alive // if mysqld is already down, no exit will clear the flag
 	})
 	if err == nil && by != "" {
-		err = fsutil.ReplaceDurably(s.stopFile(), []byte(by+"\n"), 0o600)
+		err = statefile.Stopped.At(s.stopFile()).Write([]byte(by + "\n"))
 	}
 	beforeStop()
 	if err == nil && alive {

@@ -2,17 +2,15 @@ package pending
 
 import (
 	"context"
-	"encoding/json"
 	"log/slog"
 	"maps"
 	"os"
 	"sync"
 
-	"ha/mysqlctl/option"
-
 	"ha/agent/node/mysqld"
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl"
+	"ha/mysqlctl/option"
 )
 
 // baseline is what the running mysqld was started with.
@@ -36,10 +34,8 @@ type baselineStore struct {
 
 func openBaseline(server *mysqlctl.Server, file string, log *slog.Logger) *baselineStore {
 	s := &baselineStore{server: server, file: file, log: log}
-	if text, err := os.ReadFile(file); err != nil || json.Unmarshal(text, &s.current) != nil {
-		s.current = baseline{}
-	}
-	for name, value := range s.current.Options { // older releases kept prefixes such as skip in the name
+	s.current, _, _ = statefile.ReadJSON[baseline](statefile.Started.At(file)) // otherwise it is taken from the running server
+	for name, value := range s.current.Options {                               // older releases kept prefixes such as skip in the name
 		if o := option.New(name, value); o.Name() != name {
 			delete(s.current.Options, name)
 			s.current.Options[o.Name()] = o.Value()
@@ -50,11 +46,7 @@ func openBaseline(server *mysqlctl.Server, file string, log *slog.Logger) *basel
 
 func (s *baselineStore) saveLocked(b baseline) {
 	s.current = b
-	text, err := json.Marshal(b)
-	if err == nil {
-		err = fsutil.Replace(s.file, text, 0o600)
-	}
-	if err != nil {
+	if err := statefile.Started.At(s.file).WriteJSON(b); err != nil {
 		s.log.Warn("cannot save the options that mysqld was started with", "err", err)
 	}
 }

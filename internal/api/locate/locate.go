@@ -20,16 +20,17 @@ import (
 	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/hostnames"
+	"ha/internal/statefile"
 	"ha/internal/wire"
 )
 
 // PeersFile is the file in an agent's data directory that caches the other agents' addresses, as a
 // JSON list of host:port.
-const PeersFile = "peers.json"
+var PeersFile = statefile.Peers.Name
 
 // NoteFile is a file in an agent's runtime directory. It holds the settings that commands on the same host need
 // to connect to the agent.
-const NoteFile = "client.toml"
+var NoteFile = statefile.ClientNote.Name
 
 // Note returns the path of NoteFile in the default or the environment's runtime directory, or "" if no agent has written it there.
 func Note() string {

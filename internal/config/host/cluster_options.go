@@ -1,16 +1,10 @@
 package host
 
 import (
-	"encoding/json"
-	"os"
-	"path/filepath"
-
 	"ha/internal/config"
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl/option"
 )
-
-const clusterOptionsFile = "cluster-options.json"
 
 // ClusterOptions is how far this host has come with the cluster-wide options of mysqld.
 type ClusterOptions struct {
@@ -26,19 +20,13 @@ type ClusterOptions struct {
 	StartFailed bool `json:"start_failed,omitempty"`
 }
 
-// ReadClusterOptions returns the zero value if none were saved. The agent then gets them from the cluster.
+// ReadClusterOptions returns the zero value if none can be read. The agent then gets them from the cluster.
 func ReadClusterOptions(c *config.Config) (o ClusterOptions) {
-	if text, err := os.ReadFile(filepath.Join(c.DataDir, clusterOptionsFile)); err != nil || json.Unmarshal(text, &o) != nil {
-		return ClusterOptions{}
-	}
+	o, _, _ = statefile.ReadJSON[ClusterOptions](statefile.ClusterOptions.In(c.DataDir))
 	return o
 }
 
 // Write saves the options in the agent's data directory.
 func (o ClusterOptions) Write(c *config.Config) error {
-	text, err := json.Marshal(o)
-	if err != nil {
-		return err
-	}
-	return fsutil.ReplaceDurably(filepath.Join(c.DataDir, clusterOptionsFile), text, 0o600)
+	return statefile.ClusterOptions.In(c.DataDir).WriteJSON(o)
 }

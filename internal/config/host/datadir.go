@@ -1,18 +1,16 @@
 package host
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"ha/internal/config"
+	"ha/internal/statefile"
 	"ha/mysqlctl/ownschema"
 	"ha/xtra"
 )
 
 // ClusterFile is the file in mysqld's data directory that holds the ID of the cluster that the data belongs to.
-const ClusterFile = "ha.cluster"
+var ClusterFile = statefile.Cluster.Name
 
 // ClusterOfData returns the ID of the cluster that the MySQL data in dir belongs to. named reports
 // whether the data belongs to a cluster at all; it can be true with an empty id, if the ID is only
@@ -21,8 +19,8 @@ func ClusterOfData(dir string) (id string, named bool) {
 	if dir == "" {
 		return "", false
 	}
-	if b, err := os.ReadFile(filepath.Join(dir, ClusterFile)); err == nil {
-		return strings.TrimSpace(string(b)), true
+	if id, found, _ := statefile.Cluster.In(dir).Read(); found { // a damaged file only lacks the ID
+		return id, true
 	}
 	named, _ = ownschema.InDataDir(dir)
 	return "", named
@@ -38,6 +36,5 @@ func UserSchemas(dir string) []string {
 // Unverified reports whether this node joined with data that have not been compared with the primary's
 // yet.
 func Unverified(c *config.Config) bool {
-	_, err := os.Stat(filepath.Join(c.MySQL.DataDir, xtra.UnverifiedFile))
-	return err == nil
+	return statefile.Unverified.In(c.MySQL.DataDir).Marked()
 }

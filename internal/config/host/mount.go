@@ -12,6 +12,7 @@ import (
 	"ha/internal/config"
 	"ha/internal/fsutil"
 	"ha/internal/raftnode"
+	"ha/internal/statefile"
 )
 
 // fstab is the file that lists the file systems to mount at boot.
@@ -30,7 +31,9 @@ func CheckMounted(path string) error {
 			return nil
 		}
 		mark := mountMark(dir)
-		marked, wanted := fsutil.Exists(mark), slices.Contains(shouldBeMounted(fstab), dir)
+		_, err := os.Lstat(mark)
+		marked := !fsutil.IsAbsent(err) && !errors.Is(err, fs.ErrPermission) // without access, nothing can be created there either
+		wanted := slices.Contains(shouldBeMounted(fstab), dir)
 		if !marked && !wanted {
 			continue
 		}
@@ -104,7 +107,7 @@ func RecordMount(path string) {
 		}
 		if _, err := os.Lstat(mountMark(dir)); errors.Is(err, fs.ErrNotExist) {
 			// If the marker cannot be written, go on without it.
-			_ = fsutil.ReplaceDurably(mountMark(dir), []byte("A disk belongs on "+dir+": ha keeps data on it. Remove this file if that is no longer true.\n"), 0o600)
+			_ = statefile.MountMark.At(mountMark(dir)).Write([]byte("A disk belongs on " + dir + ": ha keeps data on it. Remove this file if that is no longer true.\n"))
 		}
 		return
 	}

@@ -9,18 +9,16 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"io/fs"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
-	"hash/crc32"
-
 	"ha/internal/coded"
 	"ha/internal/config"
-	"ha/internal/fsutil"
 	"ha/internal/raftnode"
+	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/option"
 )
@@ -61,17 +59,11 @@ func ServerID(c *config.Config, node string) uint32 {
 
 // InheritedFile holds the settings that mysqld had when `ha takeover` ran and that were not in its
 // configuration. It is in the agent's data directory, because a rebuild replaces MySQL's data directory.
-const InheritedFile = "inherited.json"
+var InheritedFile = statefile.Inherited.Name
 
 // ReadInheritance reads the mysqld settings that `ha takeover` saved in [InheritedFile]. The file may be missing.
 func ReadInheritance(c *config.Config) (in mysqlctl.Inheritance, err error) {
-	text, err := os.ReadFile(filepath.Join(c.DataDir, InheritedFile))
-	if err == nil {
-		err = json.Unmarshal(text, &in)
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		err = nil
-	}
+	in, _, err = statefile.ReadJSON[mysqlctl.Inheritance](statefile.Inherited.In(c.DataDir))
 	return in, err
 }
 
@@ -79,7 +71,7 @@ func ReadInheritance(c *config.Config) (in mysqlctl.Inheritance, err error) {
 func WriteInheritance(c *config.Config, in mysqlctl.Inheritance) error {
 	text, err := json.MarshalIndent(in, "", " ")
 	if err == nil {
-		err = fsutil.ReplaceDurably(filepath.Join(c.DataDir, InheritedFile), append(text, '\n'), 0o600)
+		err = statefile.Inherited.In(c.DataDir).Write(append(text, '\n'))
 	}
 	if err != nil {
 		return coded.Failed("save the settings of mysqld: %w", err).WithHint("nothing has changed")

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"ha/internal/config"
-	"ha/internal/fsutil"
 	"ha/internal/raftnode"
+	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/process"
 )
@@ -34,7 +34,7 @@ func SavePaths(ctx context.Context, c *config.Config, log *slog.Logger) {
 	}
 	text, err := json.Marshal(p)
 	if err == nil {
-		err = errors.Join(os.MkdirAll(c.DataDir, 0o700), fsutil.ReplaceDurably(filepath.Join(c.DataDir, config.PathsFile), append(text, '\n'), 0o600))
+		err = errors.Join(os.MkdirAll(c.DataDir, 0o700), statefile.Paths.In(c.DataDir).Write(append(text, '\n')))
 	}
 	if err != nil { // keep the default paths, because the agent's next start could not find the chosen ones
 		log.Warn("cannot save the paths from my.cnf: placing mysqld's socket, pid file and error log next to its data directory", "err", err)
