@@ -140,6 +140,7 @@ func (a *Agent) nodeConfig() node.Config {
 			s := a.conn.State()
 			return raftfsm.MayRelaxOrder(&s, order, sourceUUID)
 		},
+		PrimaryReport: a.conn.PrimaryReport,
 		Alone: func() bool {
 			s := a.conn.State()
 			data := s.DataMembers()

@@ -167,6 +167,19 @@ func (s *Files) binlogDir() (string, error) {
 	return filepath.Dir(s.inDir(w.Binary.Base)), err
 }
 
+// NewestRelayLog returns the path of the last file of the relay log, or "" if there is none.
+func (s *Files) NewestRelayLog() (string, error) {
+	w, err := s.currentSettings()
+	if err != nil {
+		return "", err
+	}
+	files, err := s.logFiles(s.indexOf(w.Relay, w.ID))
+	if len(files) == 0 {
+		return "", err
+	}
+	return files[len(files)-1], nil
+}
+
 func (s *Files) logFiles(index string) ([]string, error) {
 	text, err := os.ReadFile(index)
 	if err != nil {

@@ -40,6 +40,8 @@ func (d failoverPlanner) required(f []sealed) requirement {
 	if d.committedUnacked() {
 		return out // the ackers may not have every committed row
 	}
+	// An acker that does not know what it has acknowledged has stopped the commits, but proves nothing about them.
+	f = slices.DeleteFunc(slices.Clone(f), func(x sealed) bool { return x.a.Incomplete })
 	if d.s.Primary != "" && sealedAckers(d.s, ids(f)) >= Need(d.s.Ackers, d.s.K) {
 		out = append(out, byAckers)
 	}

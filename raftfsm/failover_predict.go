@@ -68,6 +68,12 @@ func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
 		why, remedy := d.failover.blocked(c, required)
 		reasons, remedies = append(reasons, c.m.Name+" "+why), append(remedies, remedy)
 	}
+	for _, x := range f {
+		if x.a.Incomplete && s.IsAcker(x.m.ID) {
+			reasons = append(reasons, x.m.Name+" may lack transactions that it has acknowledged: "+
+				"its relay log was discarded, or its agent's received.json was damaged")
+		}
+	}
 	if len(reasons) == 0 {
 		reasons = []string{"none of " + names(s, ids(f)) + " both has every acknowledged transaction and may be promoted" + d.failover.whyUnfit(f)}
 	}

@@ -164,6 +164,8 @@ type Answer struct {
 	Received gtid.Set `json:"received"`
 	// OnceReceived is what the node has received in this epoch. It is set only if mysqld has discarded some of that.
 	OnceReceived gtid.Set `json:"once_received,omitzero"`
+	// Incomplete means that mysqld may have discarded acknowledged transactions that OnceReceived does not list.
+	Incomplete bool `json:"incomplete,omitempty"`
 	// NoOps holds the transactions that originated on this node and changed no row.
 	NoOps gtid.Set `json:"void,omitzero"`
 	// ServerUUID is the server_uuid of the mysqld that Executed and Received were read from.

@@ -107,13 +107,14 @@ var rules = map[string]rule{
 
 	// The daemon's foundations. Each part of the node imports only those before it.
 	"agent/node/internal":    {layer: 4},
+	"agent/node/received":    {layer: 4},
 	"agent/node/mysqld":      {layer: 4},
 	"agent/node/nodetest":    {layer: 4, also: "agent/node/mysqld"},
 	"agent/node/lease":       {layer: 4, also: "agent/node/internal/*"},
 	"agent/node/slowdown":    {layer: 4, also: "agent/node/lease"},
 	"agent/node/supervisor":  {layer: 4, also: "agent/node/internal/* agent/node/mysqld agent/node/lease"},
 	"agent/node/fence":       {layer: 4, also: "agent/node/internal/* agent/node/mysqld agent/node/lease agent/node/supervisor"},
-	"agent/node/observer":    {layer: 4, also: "agent/node/internal/* agent/node/mysqld agent/node/lease agent/node/supervisor agent/node/fence agent/node/slowdown"},
+	"agent/node/observer":    {layer: 4, also: "agent/node/received agent/node/internal/* agent/node/mysqld agent/node/lease agent/node/supervisor agent/node/fence agent/node/slowdown"},
 	"agent/node/rebuild":     {layer: 4, also: "agent/node/internal/* agent/node/mysqld agent/node/lease agent/node/supervisor agent/node/fence"},
 	"agent/node":             {layer: 4, also: "agent/node/*"},
 	"agent/coordinator":      {layer: 4},

@@ -75,3 +75,17 @@ func (cn *Conn) handleReportRequest(context.Context, struct{}) (struct{}, error)
 	}
 	return struct{}{}, nil
 }
+
+// PrimaryReport asks the primary's agent for its last report. It returns nil if there is no answer.
+func (cn *Conn) PrimaryReport(ctx context.Context) *raftfsm.Report {
+	s := cn.State()
+	primary, ok := s.Member(s.Primary)
+	if !ok {
+		return nil
+	}
+	self, err := rpc.Call[api.Self](ctx, cn.HTTP, primary.Address, api.PathSelf, nil)
+	if err != nil || self.Report == nil || self.Report.Node != primary.ID {
+		return nil
+	}
+	return self.Report
+}

@@ -17,6 +17,7 @@ import (
 	"ha/agent/node/mysqld"
 	"ha/agent/node/observer"
 	"ha/agent/node/rebuild"
+	"ha/agent/node/received"
 	"ha/agent/node/slowdown"
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
@@ -66,6 +67,8 @@ type Config struct {
 	Alone func() bool
 	// MayRelaxOrder, if set, is raftfsm.MayRelaxOrder for this node.
 	MayRelaxOrder func(order raftfsm.Token, sourceUUID string) bool
+	// PrimaryReport, if set, fetches the primary's last report, or returns nil.
+	PrimaryReport func(context.Context) *raftfsm.Report
 	// Record, if set, records a cluster event about this node.
 	Record func(ctx context.Context, text string) error
 	// CheckInstalled, if set, returns an error if the installed mysqld must not be started.
@@ -113,6 +116,7 @@ type Node struct {
 	id    string // random ID of this run of the agent
 	place xtra.Place
 	exec  *executor
+	acked *received.Tracker // nil on a witness
 	// closedForExit is true once StopForExit has made a primary read-only with no commit waiting.
 	closedForExit atomic.Bool
 	final         atomic.Pointer[raftfsm.FinalPosition] // the position at which it did so
@@ -203,6 +207,11 @@ func (n *Node) wire() {
 	if cfg.WitnessLog != nil {
 		observing.FillWitness = cfg.WitnessLog.Fill
 	}
+	if n.md != nil {
+		n.acked = received.Open(received.Config{DataDir: cfg.DataDir, Epoch: n.tokens.Now().Token.Epoch, Now: cfg.Clock.Boottime,
+			NewestRelayLog: md.Files.NewestRelayLog, PrimaryReport: cfg.PrimaryReport, Log: n.log})
+		observing.Received = n.acked
+	}
 	n.obs = observer.New(observing)
 	rebuilding := rebuild.Config{
 		Server: rebuild.Server{Recipient: recipient(&md), Files: md.Files, Replica: md.Replica},
@@ -244,6 +253,7 @@ func (n *Node) Run(ctx context.Context) error {
 		})
 		group.Go(func() error { return n.sup.WatchManualStart(ctx) })
 		group.Go(func() error { return n.obs.RunPolls(ctx) })
+		group.Go(func() error { return n.acked.Run(ctx) })
 		group.Go(func() error { return n.obs.RunDiskProbes(ctx) })
 		group.Go(func() error { return n.exec.runHousekeeping(ctx) })
 		group.Go(func() error { return n.rebuild.RunCleanup(ctx) })

@@ -150,7 +150,8 @@ func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.
 		return err
 	}
 	answerPosition(a, pos)
-	if a.OnceReceived = e.obs.OnceReceived(o.Token.Epoch, pos); !a.OnceReceived.IsEmpty() {
+	a.OnceReceived, a.Incomplete = e.obs.OnceReceived(o.Token.Epoch, pos)
+	if !a.OnceReceived.IsEmpty() {
 		e.log.Warn("the relay log was discarded with transactions that may have been acknowledged: the next primary must get them from another server",
 			"gtid", a.OnceReceived.Beyond(pos.All()))
 	}
@@ -298,6 +299,7 @@ func (e *executor) sealFenced(ctx context.Context, a *raftfsm.Answer) error {
 		return err
 	}
 	answerPosition(a, pos)
+	a.OnceReceived, a.Incomplete = e.obs.OnceReceived(e.tokens.Now().Token.Epoch, pos) // it may be an acker that was made writable
 	return nil
 }
 

@@ -170,13 +170,11 @@ func (e *e2e) loseRelayLogsAndPrimary(st api.Status) {
 	for i, r := range replicasOf(st) {
 		e.discardRelayLog(r, release[i])
 	}
-	if mysqltest.OnMariaDB(e) { // the agents restart without having seen the loss
-		for _, r := range replicasOf(st) {
-			e.kill(r, sandbox.KillAgent)
-		}
-		for _, r := range replicasOf(st) {
-			e.start(r)
-		}
+	for _, r := range replicasOf(st) { // the agents restart without having seen the loss
+		e.kill(r, sandbox.KillAgent)
+	}
+	for _, r := range replicasOf(st) {
+		e.start(r)
 	}
 	for _, resume := range thaw {
 		resume()

@@ -86,6 +86,7 @@ type Files interface {
 	// DropLogs removes the log files that belong to the data directory dir but are stored outside it.
 	DropLogs(dir string, pause func() bool) (done bool, err error)
 	MemoryTables() ([]mysqlctl.MemoryTable, error)
+	NewestRelayLog() (string, error)
 	OfflinePosition() (gtid.Set, error)
 	OfflineReceived() (gtid.Set, error)
 	// PassLogLocations makes the copied data in the directory "to" use the same log locations as the current data.

@@ -194,3 +194,6 @@ func (s *Server) Clone(ctx context.Context, donor mysqlctl.Source, dir string, _
 	return s.group.store(dir, &Data{Executed: d.Executed, purged: d.Executed, Source: d.Source, cluster: d.cluster,
 		Rows: maps.Clone(d.Rows), accounts: maps.Clone(d.accounts)})
 }
+
+// NewestRelayLog returns "", because the fake has no log files.
+func (s *Server) NewestRelayLog() (string, error) { return "", nil }

@@ -18,6 +18,7 @@ import (
 	"ha/agent/node/fence"
 	"ha/agent/node/lease"
 	"ha/agent/node/mysqld"
+	"ha/agent/node/received"
 	"ha/agent/node/slowdown"
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
@@ -60,6 +61,7 @@ type Config struct {
 	Tokens     *lease.Tokens
 	Supervisor *supervisor.Supervisor
 	Fence      *fence.Fence
+	Received   *received.Tracker // nil on a witness
 	Slowdown   *slowdown.Meter
 	Clock      lease.Clock
 	Log        *slog.Logger
@@ -92,7 +94,6 @@ type Observer struct {
 	trigger chan struct{} // send a report now
 	// writable is the time until which the agent itself kept a replica writable. Earlier polls do not fence it.
 	writable atomic.Int64
-	saving   atomic.Bool // statefile.Received is being written
 
 	mu             sync.Mutex
 	seen           bool // a poll of this mysqld has succeeded
@@ -123,7 +124,6 @@ type Observer struct {
 	diskAt         time.Duration // when the disk problem was first seen
 	acks           ackMeter
 	progress       receiving
-	received       receivedSoFar
 	run            uint64 // incremented whenever the mysqld process or its data changes
 	changes        uint64 // counts the calls of Refresh
 	changesSeen    uint64 // changes when the last successful poll began
@@ -144,8 +144,7 @@ type Observer struct {
 // New returns an observer that has not polled yet.
 func New(cfg Config) *Observer {
 	return &Observer{cfg: cfg, md: cfg.Server, tokens: cfg.Tokens, sup: cfg.Supervisor, fence: cfg.Fence, clock: cfg.Clock, log: cfg.Log,
-		received: loadReceived(cfg.DataDir),
-		trigger:  make(chan struct{}, 1), next: make(chan struct{}), ask: make(chan struct{}, 1), slots: make(chan struct{}, maxSends)}
+		trigger: make(chan struct{}, 1), next: make(chan struct{}), ask: make(chan struct{}, 1), slots: make(chan struct{}, maxSends)}
 }
 
 // Invalidate drops the results of earlier polls. Call it when the mysqld process or its data have changed.
@@ -246,7 +245,6 @@ func (o *Observer) poll(ctx context.Context) {
 	o.recordRefusal(err, stopping, now)
 	if err == nil {
 		o.seen, o.status, o.at, o.awaited, o.changesSeen = true, st, now, false, changes
-		o.noteReceived(epoch, st)
 		o.acks.observe(&st, now)
 		if st.Waiting == 0 || st.Source.YesTx != o.acked || o.ackedAt == 0 {
 			o.acked, o.ackedAt = st.Source.YesTx, now
@@ -270,6 +268,9 @@ func (o *Observer) poll(ctx context.Context) {
 		if st.Replica != nil || st.ReplicaAckWanted {
 			o.cfg.OnReplicaLeftovers()
 		}
+	}
+	if err == nil {
+		o.cfg.Received.Observe(epoch, run+changes, st)
 	}
 	if slow {
 		o.pollSlowFacts(ctx, run, st)
