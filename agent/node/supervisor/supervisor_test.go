@@ -111,7 +111,8 @@ func TestKillsSurviveARestart(t *testing.T) {
 			t.Fatalf("%s was not saved", u.file)
 		}
 	}
-	if got := openKillLog(k.dir, k.log).queue; len(got) != 2 || got[0].text != "first" || got[1].text != "second" {
+	got := openKillLog(k.dir, k.log).queue
+	if len(got) != 3 || got[0].text == "" || got[1].text != "first" || got[2].text != "second" {
 		t.Errorf("got %v", got)
 	}
 }
