@@ -74,6 +74,8 @@ func testRecovery(t *testing.T, servers pair) {
 		"COMMIT that took place":   {setup: insert + "|BEGIN|" + insert, interrupted: "COMMIT", outcome: committed, unhidden: true, then: rows, want: "0"},
 		"COMMIT that did not":      {setup: "BEGIN|" + insert, interrupted: "COMMIT", outcome: rolledBack, answer: lost, then: "ROLLBACK|" + rows, want: "0"},
 		"COMMIT that is repeated":  {setup: "BEGIN|" + insert, interrupted: "COMMIT", outcome: rolledBack, answer: lost, then: "COMMIT", want: lost},
+		"repeated with an option":  {setup: "BEGIN|" + insert, interrupted: "COMMIT", outcome: rolledBack, answer: lost, then: "COMMIT AND CHAIN", want: lost},
+		"committed by a SET":       {setup: "SET autocommit = 0|SAVEPOINT s|" + insert + "|SET autocommit = 1; SET autocommit = 0", interrupted: insert, answer: closed},
 		"chained characteristics":  {setup: "START TRANSACTION READ ONLY|DO 0", interrupted: "SET sql_notes = 1", then: "ROLLBACK AND CHAIN|" + insert, want: "ERROR 1792"},
 		"write behind a savepoint": {setup: "SET autocommit = 0|" + insert + "|SAVEPOINT s", interrupted: insert, answer: lost, then: insert, want: lost},
 		"after a signalled 1213":   {setup: "BEGIN|" + insert + "|!SELECT conflict()", interrupted: "SET sql_notes = 1", then: "COMMIT", want: lost},

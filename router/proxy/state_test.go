@@ -58,6 +58,8 @@ var stateCases = map[string]stateCase{
 	"warnings":                {setup: "SELECT 1 + 'x'", read: "SHOW WARNINGS", always: state.ValueLost},
 	"found rows":              {setup: "SELECT SQL_CALC_FOUND_ROWS * FROM t LIMIT 0", read: "SELECT FOUND_ROWS()", always: state.ValueLost},
 	"row count":               {setup: "INSERT INTO t (v) VALUES ('')", read: "SELECT ROW_COUNT()", always: state.ValueLost},
+	"status counter":          {setup: "SELECT v FROM name", read: "SHOW STATUS LIKE 'Handler_read%'", always: state.ValueLost},
+	"status, not a counter":   {setup: "SELECT v FROM name", read: "SHOW STATUS LIKE 'Compression'"},
 	"counts replaced":         {setup: "SELECT 1 + 'x'", read: "SELECT v FROM name|SELECT FOUND_ROWS(), ROW_COUNT()|SHOW WARNINGS"},
 	"transaction":             {setup: "BEGIN", always: state.OpenTransaction},
 	"failed first statement":  {setup: "SET autocommit = 0|!INSERT INTO t VALUES ('x', 1/0)", always: state.OpenTransaction},

@@ -35,8 +35,11 @@ const (
 	// SetsNextTransaction means that it sets a characteristic of the next transaction only.
 	SetsNextTransaction
 	TakesSnapshot
-	// Begins and RollsBack mean that the first statement begins a transaction, or rolls all of one back.
+	// XA marks the statements that begin, prepare or end an XA transaction.
+	XA
+	// Begins, Commits and RollsBack mean that the first statement begins a transaction, commits one, or rolls all of one back.
 	Begins
+	Commits
 	RollsBack
 	// HasTimeout marks SET STATEMENT max_statement_time, which drivers add.
 	HasTimeout
@@ -49,6 +52,8 @@ const (
 	// ReturnsLock means that the only result of the statement is that of its one entry in Effects.Locks.
 	ReturnsLock
 	CalculatesFoundRows
+	// ResetsCounters marks FLUSH STATUS.
+	ResetsCounters
 	// BindsToServer marks state that the router does not follow: handlers, global locks and resource groups.
 	BindsToServer
 	// ChangesTrackers means that the statement changes a session tracker in a place that is not in Effects.Trackers.
@@ -63,6 +68,7 @@ const (
 	ReadsWarnings
 	ReadsLastValue // of a sequence, or the session's last GTID
 	ReadsConnectionID
+	ReadsCounters // the session's status variables
 
 	ReadsDiagnostics = ReadsRowCount | ReadsFoundRows | ReadsWarnings
 )

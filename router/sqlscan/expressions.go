@@ -28,6 +28,7 @@ func (s *scanner) expressions(previous sqllex.Token) {
 		}
 		qualified := previous.Is(".") && n.parts > 0 && (!place.expected || previous.Start == n.last.End) && (n.last.Kind == sqllex.Quoted || !isNumber(n.last.Text))
 		if qualified {
+			s.flagIf(n.table && isCounterTable(n.last, t), ReadsCounters)
 			n.extend(t)
 		} else {
 			n = name{before: previous, last: t, parts: 1, table: place.expected}

@@ -137,6 +137,7 @@ func (s *scanner) statement(first sqllex.Token, l sqllex.Lexer) Kind {
 		return Batch
 	case "SHOW":
 		s.flagIf(l.Accept("WARNINGS", "ERRORS", "COUNT"), ReadsWarnings)
+		s.flagIf(showsCounters(l), ReadsCounters)
 		return Setting
 	case "BEGIN", "START", "COMMIT", "ROLLBACK", "SAVEPOINT", "RELEASE":
 		return s.transactionControl(first, &l)
@@ -150,6 +151,7 @@ func (s *scanner) transactionControl(verb sqllex.Token, l *sqllex.Lexer) Kind {
 	first := s.statements == 0 && !l.SawConditional
 	l.Accept("WORK")
 	s.flagIf(first && verb.Is("ROLLBACK") && !l.Peek().Is("TO"), RollsBack)
+	s.flagIf(first && verb.Is("COMMIT"), Commits)
 	switch plain := l.Accept(";", ""); {
 	case verb.Is("BEGIN") && !plain: // a compound statement
 		s.Flags |= Opaque
@@ -195,6 +197,8 @@ func (s *scanner) otherStatement(verb string, at Span, l *sqllex.Lexer) {
 	case "UNLOCK":
 		s.flagIf(l.Accept("TABLE", "TABLES"), UnlocksTables)
 	case "FLUSH":
+		l.Accept("LOCAL", "NO_WRITE_TO_BINLOG", "SESSION")
+		s.flagIf(l.Accept("STATUS"), ResetsCounters)
 		s.flagIf(skipTo(l, "LOCK", "EXPORT"), BindsToServer)
 	case "ANALYZE":
 		s.flagIf(!l.Accept("TABLE", "TABLES", "LOCAL", "NO_WRITE_TO_BINLOG"), Opaque) // MariaDB runs any other statement
@@ -206,7 +210,9 @@ func (s *scanner) otherStatement(verb string, at Span, l *sqllex.Lexer) {
 		if !l.Accept("TABLE") {
 			s.definitions++
 		}
-	case "XA", "TRUNCATE", "CHECK", "CHECKSUM", "OPTIMIZE", "REPAIR", "GRANT", "REVOKE", "HELP":
+	case "XA":
+		s.flagIf(!l.Accept("RECOVER"), XA)
+	case "TRUNCATE", "CHECK", "CHECKSUM", "OPTIMIZE", "REPAIR", "GRANT", "REVOKE", "HELP":
 	default:
 		s.Flags |= Opaque
 	}

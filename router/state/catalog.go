@@ -102,6 +102,8 @@ func (s *Session) Consult(first *Catalog, idleFor func() time.Duration) (changed
 		missed := !c.missedSince.IsZero() && idleFor() <= time.Since(c.missedSince)
 		s.catalog, changed = c, true
 		s.transaction.used.review(c, missed)
+		s.transaction.called.review(c, missed)
+		s.checkObjects()
 		added := s.used.review(c, missed)
 		s.noteTraits(added)
 		s.commits.doubtful = s.commits.doubtful || added.Has(catalog.Writes|catalog.Nontransactional)

@@ -184,7 +184,7 @@ func (s *Session) requestReports(server Server) error {
 	if err != nil {
 		return err
 	}
-	reported := s.track(&replies[0], "").variables
+	reported := s.track(&replies[0]).variables
 	for _, name := range names {
 		if i := slices.IndexFunc(reported, func(v variable) bool { return v.name == name }); i >= 0 {
 			s.variables.set(name, reported[i].value) // the reports have no order
@@ -235,7 +235,7 @@ func (s *Session) ask(server Server, conditions, after []string) (answers []bool
 	}
 	replies, err := server.Do(commands...)
 	for i := range replies {
-		for _, v := range s.track(&replies[i], "").variables {
+		for _, v := range s.track(&replies[i]).variables {
 			if v.name == carrier && i < len(conditions) {
 				answers = append(answers, v.value == "ON")
 			}

@@ -88,13 +88,11 @@ func (s *Session) readSettings(server Server) error {
 	if err != nil {
 		return err
 	}
-	if s.track(&replies[0], "").changed {
+	if s.track(&replies[0]).changed {
 		s.ranUnseenCode()
 	}
 	if s.begun() { // a stored program has begun it and then failed
-		s.transaction.unexplained = true
-	} else {
-		s.transaction.reset()
+		s.apply(onOther)
 	}
 	if err := s.findChangedVariables(server); err != nil {
 		return err

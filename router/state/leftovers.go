@@ -36,6 +36,9 @@ func (l *leftovers) record(e *sqlscan.Effects, r *protocol.Reply, keepsWarnings 
 	if warned := r.Warned || r.Err != nil; warned || !e.Has(sqlscan.ReadsWarnings) && (!keepsWarnings || e.Has(sqlscan.UsesTables)) {
 		l.warned, l.lost = warned, l.lost&^sqlscan.ReadsWarnings
 	}
+	if e.Has(sqlscan.ResetsCounters) && r.Err == nil {
+		l.lost &^= sqlscan.ReadsCounters
+	}
 	l.usedSequence = l.usedSequence || e.Has(sqlscan.SetsLastValue)
 	l.calculated = e.Has(sqlscan.CalculatesFoundRows)
 	l.readsCounts = l.readsCounts || e.Has(sqlscan.ReadsRowCount|sqlscan.ReadsFoundRows)
@@ -52,7 +55,7 @@ func (l *leftovers) overwritten() {
 // moved notes that the session is on another server.
 func (l *leftovers) moved() {
 	l.overwritten()
-	l.lost |= sqlscan.ReadsLastValue
+	l.lost |= sqlscan.ReadsLastValue | sqlscan.ReadsCounters
 	if l.insertIDChanged {
 		l.lost, l.insertID, l.insertIDChanged = l.lost|sqlscan.ReadsInsertID, 0, false
 	}
@@ -104,7 +107,7 @@ func (s *Session) Admit(server Server, e *sqlscan.Effects) error {
 		if err != nil {
 			return err
 		}
-		s.track(&replies[0], "")
+		s.track(&replies[0])
 		l.overwritten()
 		l.setInsertID(string(row[0]))
 	}

@@ -26,32 +26,33 @@ const (
 var errNotRolledBack = protocol.Errorf(mysql.ER_ABORTING_CONNECTION,
 	"the session was closed because it went on after error 1213 without a ROLLBACK; this statement was not run")
 
-// loss is a lost transaction that its client has not ended yet. The client may ignore the error, or its driver may have
-// queued more statements. So that no part of the transaction is committed, all of its writes get the error too.
-type loss struct {
-	open     bool
-	refusals int
-	since    time.Time // of the first refusal
-	// bracketed is true after BEGIN or SAVEPOINT, even a refused one. Such clients do not retry without a rollback.
-	bracketed bool
-	// ended is true from the error that has ended it until the next work. A COMMIT would seem to confirm it.
-	ended bool
+// refusals counts the errors that a lost transaction has got.
+type refusals struct {
+	count int
+	since time.Time // of the first
 }
 
-// belongsToLoss reports whether a statement gets the error.
+// awaitsRollback reports whether the client has yet to end a lost transaction.
+func (t *transaction) awaitsRollback() bool { return t.is(lossPhases...) && !t.is(aborted) }
+
+// belongsToLoss reports whether a statement gets the error. The client may ignore the first one, or its driver may have
+// queued more statements. So that no part of the transaction is committed, all of its writes get the error too.
 func (s *Session) belongsToLoss(e *sqlscan.Effects) bool {
-	first := s.loss.refusals == 0
+	t := &s.transaction
+	told := t.is(refusing, refusingImplicit)
 	switch {
-	case !s.loss.open:
-		return s.loss.ended && e.Kind == sqlscan.Commit
-	case e.Has(sqlscan.RollsBack), e.Has(sqlscan.Begins) && !first:
+	case !t.awaitsRollback():
+		return t.is(aborted) && e.Has(sqlscan.Commits)
+	case e.Has(sqlscan.RollsBack), e.Has(sqlscan.Begins) && told:
 		return false
 	case s.catalog.anyHas(e.Refs, catalog.Writes), s.enablesAutocommit(e):
 		return true
+	case told:
+		return e.Kind != sqlscan.Read && e.Kind != sqlscan.Setting
 	case e.Kind == sqlscan.Setting: // a driver may send these by itself
-		return first && (len(e.Refs) > 0 || e.Has(sqlscan.SetsAutocommit|sqlscan.SetsNextTransaction))
+		return len(e.Refs) > 0 || e.Has(sqlscan.SetsAutocommit|sqlscan.SetsNextTransaction)
 	}
-	return first || e.Kind != sqlscan.Read
+	return true
 }
 
 func (s *Session) enablesAutocommit(e *sqlscan.Effects) bool {
@@ -63,38 +64,57 @@ func (s *Session) reportLoss(server Server, e *sqlscan.Effects) error {
 	if !s.belongsToLoss(e) {
 		return nil
 	}
-	l := &s.loss
-	if l.refusals == 0 {
-		l.since = time.Now()
+	t := &s.transaction
+	if t.is(lost, lostImplicit, lostWrite) {
+		t.refusals = refusals{since: time.Now()}
 	}
 	if s.enablesAutocommit(e) {
 		return OpenTransaction // a client that ignored a failed SET would never commit its later writes
 	}
-	if l.refusals >= maxRefusals && time.Since(l.since) > maxRefusing {
+	if t.refusals.count >= maxRefusals && time.Since(t.refusals.since) > maxRefusing {
 		return errNotRolledBack
 	}
-	lost := ErrTransactionLost
+	answer := ErrTransactionLost
 	replies, err := server.Do(protocol.Query("ROLLBACK AND NO CHAIN NO RELEASE"), // the second is for SHOW WARNINGS
-		protocol.Query(fmt.Sprintf("SIGNAL SQLSTATE '%s' SET MYSQL_ERRNO=%d,MESSAGE_TEXT='%s'", lost.State, lost.Code, lost.Message)))
+		protocol.Query(fmt.Sprintf("SIGNAL SQLSTATE '%s' SET MYSQL_ERRNO=%d,MESSAGE_TEXT='%s'", answer.State, answer.Code, answer.Message)))
 	if len(replies) == 0 || replies[0].Err != nil {
 		return err
 	}
-	s.track(&replies[0], "")
+	s.noteOwnEnd(&replies[0])
 	s.leftovers.record(&sqlscan.Effects{}, &replies[1], false)
-	// Without autocommit, a client may repeat its writes without a rollback, and none is committed before it says so.
-	writes := e.Kind == sqlscan.Write || e.Kind == sqlscan.Batch && s.catalog.anyHas(e.Refs, catalog.Writes)
-	l.bracketed = l.bracketed || e.Has(sqlscan.Begins) || e.Kind == sqlscan.Savepoint
-	if l.refusals++; s.transaction.single {
-		*l = loss{}
-	} else if e.Kind == sqlscan.Commit || writes && !s.autocommit() && !l.bracketed {
-		l.open, l.ended = false, true
-	}
-	s.transaction = transaction{}
-	return lost
+	t.refusals.count++
+	s.apply(s.refusalEvent(e))
+	return answer
 }
 
-// endsLoss reports whether a statement that was admitted shows that the client has left the transaction.
+func (s *Session) refusalEvent(e *sqlscan.Effects) event {
+	switch {
+	case e.Has(sqlscan.Begins), e.Kind == sqlscan.Savepoint:
+		return onRefusedBegin
+	case e.Kind == sqlscan.Commit:
+		return onRefusedCommit
+	case e.Kind == sqlscan.Write, e.Kind == sqlscan.Batch && s.catalog.anyHas(e.Refs, catalog.Writes):
+		return onRefusedWrite
+	}
+	return onRefusedOther
+}
+
+// endsLoss reports whether a statement that was admitted shows that the client has left a lost transaction.
 func (s *Session) endsLoss(e *sqlscan.Effects) bool {
-	return e.Has(sqlscan.RollsBack|sqlscan.Begins) || s.loss.ended && (e.Kind != sqlscan.Setting || len(e.Refs) > 0) ||
-		s.autocommit() && e.Has(sqlscan.SetsAutocommit) && !e.Has(sqlscan.MayEnableAutocommit)
+	t := &s.transaction
+	disablesAutocommit := s.autocommit() && e.Has(sqlscan.SetsAutocommit) && !e.Has(sqlscan.MayEnableAutocommit)
+	if disablesAutocommit || e.Has(sqlscan.RollsBack|sqlscan.Begins) {
+		return t.is(lossPhases...)
+	}
+	works := e.Kind != sqlscan.Setting || len(e.Refs) > 0
+	return works && t.is(aborted)
+}
+
+// dismissLoss ends a lost transaction if a statement does. ran is false if the statement has failed or was not answered.
+func (s *Session) dismissLoss(e *sqlscan.Effects, ran bool) {
+	counts := ran || s.transaction.is(aborted)
+	if counts && s.endsLoss(e) {
+		s.apply(onDismiss)
+		s.noteStatus()
+	}
 }

@@ -17,7 +17,8 @@ func TestStatementsOfALostTransaction(t *testing.T) {
 		for _, sql := range statements {
 			for refusals, refused := range want {
 				s := play(testCatalog, "DO 0")
-				if s.loss = (loss{open: true, refusals: refusals}); s.belongsToLoss(new(s.Scan([]byte(sql)))) != refused {
+				s.transaction.phase = []phase{lost, refusing}[refusals]
+				if s.belongsToLoss(new(s.Scan([]byte(sql)))) != refused {
 					t.Errorf("%s, after %d errors: want refused to be %v", sql, refusals, refused)
 				}
 			}

@@ -3,8 +3,6 @@
 package state
 
 import (
-	"slices"
-
 	"github.com/go-mysql-org/go-mysql/mysql"
 
 	"ha/router/protocol"
@@ -18,7 +16,7 @@ type Recovery int
 const (
 	// Impossible means that the client must see a lost connection.
 	Impossible Recovery = iota
-	// Repeat means that the command had no effect. If its transaction was active, it gets [ErrTransactionLost] instead.
+	// Repeat means that the command had no effect. If its transaction had done any work, it gets [ErrTransactionLost] instead.
 	Repeat
 	// RepeatReadOnly is like Repeat, if the command succeeds in a read-only transaction.
 	RepeatReadOnly
@@ -28,9 +26,11 @@ const (
 
 // Interrupt notes a command that was sent and not answered.
 func (s *Session) Interrupt(e *sqlscan.Effects) {
-	if s.begin(e); e.Kind == sqlscan.Batch && s.defersCommit() { // it is never repeated
+	s.dismissLoss(e, false)
+	s.noteSent(e)
+	if e.Kind == sqlscan.Batch && s.defersCommit() { // it is never repeated
 		s.status |= mysql.SERVER_STATUS_IN_TRANS
-		s.transaction.active = true
+		s.apply(onWrite)
 	}
 	s.noteUnfinishedCall(e)
 	s.locks.inexact = s.locks.inexact || s.takesLockEarly(e)
@@ -55,14 +55,20 @@ func (s *Session) Recovery(e *sqlscan.Effects) Recovery {
 // MayHaveCommitted reports whether the interrupted command may have committed rows.
 func (s *Session) MayHaveCommitted(e *sqlscan.Effects) bool {
 	t := &s.transaction
-	return (t.mayHaveWritten() || e.Kind == sqlscan.Commit) && s.mayCommit(e, t.used.traits)
+	hasRows := t.mayHaveWritten() || mayWrite(e) || e.Kind == sqlscan.Commit
+	return hasRows && s.mayCommit(e, t.used.traits)
 }
 
 // Resolved notes the outcome of an interrupted commit. What is left is an empty transaction for the COMMIT to end, or a
 // lost one.
 func (s *Session) Resolved(committed bool) {
-	t := &s.transaction
-	*t = transaction{opening: t.opening, explicit: t.explicit, active: !committed, single: !s.begun()}
+	if committed {
+		s.apply(onCommitted)
+	} else {
+		s.apply(onRolledBack)
+	}
+	s.transaction.forgetObjects()
+	s.pending = false
 	s.status |= mysql.SERVER_STATUS_IN_TRANS
 }
 
@@ -77,22 +83,17 @@ func (s *Session) EndCommitted(server Server) error {
 
 // ObstacleAfterRollback is like [Session.Obstacle], if the open transaction may be given up.
 func (s *Session) ObstacleAfterRollback() Reason {
-	t := &s.transaction
-	if s.inTransaction() && (!t.atomic() || t.active && !s.begun() && !t.savepoint || !t.active && t.pending && len(t.opening) == 0) {
+	if !s.canMoveTransaction() {
 		return s.Obstacle()
 	}
 	return s.obstacle(s.resources())
 }
 
-// reopen returns the statements that take the place of the transaction on another server.
-func (s *Session) reopen() []string {
-	if !s.inTransaction() {
-		return nil
-	}
-	if s.transaction.active && !s.transaction.explicit {
-		return append(slices.Clip(s.transaction.opening), "START TRANSACTION")
-	}
-	return s.transaction.opening
+// noteOwnEnd notes the answer to a COMMIT or ROLLBACK of the router's own.
+func (s *Session) noteOwnEnd(r *protocol.Reply) {
+	s.pending = false
+	s.transaction.opening = nil
+	s.track(r)
 }
 
 // EndReadOnly ends the transaction in which a read was repeated, after the read has been recorded.
@@ -101,8 +102,7 @@ func (s *Session) EndReadOnly(server Server) error {
 	if err != nil {
 		return err
 	}
-	s.track(&replies[0], "")
-	s.transaction = transaction{}
+	s.noteOwnEnd(&replies[0])
 	if s.leftovers.lost |= sqlscan.ReadsRowCount; s.leftovers.warned && !s.dialect.KeepsWarnings {
 		s.leftovers.lost |= sqlscan.ReadsWarnings
 	}

@@ -22,7 +22,7 @@ func (s *Session) Start(server Server) error {
 	if err != nil {
 		return err
 	}
-	if s.track(&replies[0], ""); s.variables.get("sql_mode").name == "" {
+	if s.track(&replies[0]); s.variables.get("sql_mode").name == "" {
 		s.Pin(Untracked)
 	}
 	s.variables.remove(s.dialect.ReportFirst...)
@@ -45,7 +45,7 @@ func (s *Session) ownSettings() [][]byte {
 // noteLogin takes the answers to ownSettings. If the server has an init_connect, that may have logged a transaction with the
 // connection's ID, which must not pass for the client's first commit.
 func (s *Session) noteLogin(replies []protocol.Reply) {
-	reported := New(s.dialect, "").track(&replies[0], "").variables
+	reported := New(s.dialect, "").track(&replies[0]).variables
 	if s.commits.last == "" && !slices.Contains(reported, variable{carrier, "ON"}) {
 		s.commits.doubtful = true
 	}
@@ -110,7 +110,7 @@ func (s *Session) Restore(server Server, loginSchema string) error {
 	}
 	restored := New(s.dialect, loginSchema)
 	for i := range plan.commands {
-		restored.track(&replies[i], "")
+		restored.track(&replies[i])
 	}
 	if restored.schema != s.schema || restored.Unfinished() != "" {
 		return fmt.Errorf("%w: the schema or the transaction differs", NotRestored)
@@ -133,14 +133,19 @@ func (s *Session) Restore(server Server, loginSchema string) error {
 		s.variables = restored.variables
 	}
 	s.adoptSettings(settings, values)
-	if restored.transaction.active {
-		s.loss = loss{open: true, bracketed: s.loss.open && s.loss.bracketed || s.transaction.explicit || s.transaction.savepoint}
-	}
-	s.status, s.transaction = restored.status, restored.transaction
-	s.suspect, s.counts, s.commits, s.used = false, counts{}, commits{}, usage{}
+	s.arrive(restored)
 	s.noteLogin(replies[len(plan.commands)+1:])
-	s.leftovers.moved()
 	return nil
+}
+
+// arrive notes that the session is now on the connection that restored describes.
+func (s *Session) arrive(restored *Session) {
+	s.apply(s.moveEvent())
+	s.transaction.forgetObjects()
+	s.status = restored.status
+	s.pending = s.pending || restored.pending
+	s.suspect, s.counts, s.commits, s.used = false, counts{}, commits{}, usage{}
+	s.leftovers.moved()
 }
 
 // resume opens the session's transaction in restored.
@@ -153,12 +158,8 @@ func (s *Session) resume(server Server, restored *Session) error {
 	if err != nil {
 		return err
 	}
-	if t := s.transaction; s.inTransaction() {
-		restored.transaction = transaction{pending: t.pending, opening: t.opening, savepoint: t.savepoint, active: t.active,
-			explicit: t.explicit, single: t.single}
-	}
 	for i := range replies {
-		restored.track(&replies[i], "")
+		restored.track(&replies[i])
 	}
 	return nil
 }

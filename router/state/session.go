@@ -3,7 +3,8 @@
 //
 // The server's trackers and the text of each statement suggest what has changed, and the server is asked to confirm it
 // (confirm.go). The agents' catalog says what triggers, views and routines may have done (catalog.go). Before a
-// switchover, an inspection reads the rest (inspect.go). Start at session.go.
+// switchover, an inspection reads the rest (inspect.go). The transaction is a state machine (transitions.go).
+// Start at session.go.
 package state
 
 import (
@@ -58,12 +59,13 @@ type Session struct {
 	leftovers   leftovers
 	unconfirmed unconfirmed
 	transaction transaction
-	loss        loss
 	commits     commits
 	locks       locks
 	catalog     *Catalog
 	used        usage // since the last inspection or move
 	objects     []sqlscan.Object
+	// pending completes status: the server has characteristics for the current or the next transaction only.
+	pending bool
 	// pinned is a reason that lasts until the session is reset.
 	pinned Reason
 
@@ -126,7 +128,9 @@ func (s *Session) Scan(sql []byte) sqlscan.Effects {
 
 // ShowsTransaction reports whether the answer to a command must show an open transaction, because the client has yet to end a lost
 // one. Some drivers omit COMMIT and ROLLBACK otherwise.
-func (s *Session) ShowsTransaction(e *sqlscan.Effects) bool { return s.loss.open && !s.endsLoss(e) }
+func (s *Session) ShowsTransaction(e *sqlscan.Effects) bool {
+	return s.transaction.awaitsRollback() && !s.endsLoss(e)
+}
 
 // RelayOptions returns how the answer to a command is to be passed on.
 func (s *Session) RelayOptions(e *sqlscan.Effects) protocol.Options {
@@ -181,6 +185,9 @@ func (s *Session) obstacle(unfinished Reason) Reason {
 	if l := &s.leftovers; why == "" && (l.insertID != 0 || l.insertIDChanged) && asNumber(s.variables.get("sql_auto_is_null").value) == "1" {
 		return ServerBound // IS NULL finds the row of its last INSERT
 	}
+	if why == "" && !s.canMoveTransaction() {
+		return OpenTransaction
+	}
 	if why == "" && (s.unclean || s.unconfirmed.computed || s.locks.inexact || s.transaction.mayBeHidden()) {
 		return NotClean
 	}
@@ -189,10 +196,9 @@ func (s *Session) obstacle(unfinished Reason) Reason {
 
 // RecordCommand notes the answer to a command that runs no statement.
 func (s *Session) RecordCommand(r *protocol.Reply) {
-	if s.track(r, ""); r.Err == nil && r.HasStatus && !s.inTransaction() { // an earlier error may have ended it
-		s.transaction.reset()
-	} else if r.Err != nil && s.transaction.active { // even a prepare can be the victim of a deadlock
-		s.transaction.uncertain = true
+	s.track(r)
+	if r.Err != nil {
+		s.noteError()
 	}
 	s.leftovers.warned = s.leftovers.warned || r.Warned || r.Err != nil
 }
@@ -200,10 +206,8 @@ func (s *Session) RecordCommand(r *protocol.Reply) {
 // RecordStatement notes a statement and its answer. It returns the GTID of the transaction that it has committed, or "".
 func (s *Session) RecordStatement(e *sqlscan.Effects, r *protocol.Reply) (gtid string) {
 	s.executed++
-	commits := s.begin(e)
-	if s.endsLoss(e) && (r.Err == nil || r.HasStatus || s.loss.ended) {
-		s.loss = loss{}
-	}
+	s.dismissLoss(e, r.HasStatus)
+	commits := s.noteSent(e)
 	reports := s.trackStatement(e, r)
 	if commits || reports.gtid != "" {
 		gtid = s.recordCommit(e, r, reports.gtid)

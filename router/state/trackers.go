@@ -18,8 +18,17 @@ type reports struct {
 	gtid             string
 }
 
-// track applies the status and the trackers' reports. collation is that of a SET NAMES.
-func (s *Session) track(r *protocol.Reply, collation string) reports {
+// track applies the answer to anything but a statement of the client.
+func (s *Session) track(r *protocol.Reply) reports {
+	found := s.applyReports(r, "")
+	if r.HasStatus && r.Err == nil {
+		s.noteStatus()
+	}
+	return found
+}
+
+// applyReports applies the status and the trackers' reports. collation is that of a SET NAMES.
+func (s *Session) applyReports(r *protocol.Reply, collation string) reports {
 	var changed, charset bool
 	var gtid string
 	if r.HasStatus {
@@ -45,7 +54,7 @@ func (s *Session) track(r *protocol.Reply, collation string) reports {
 		case protocol.TrackStateChange:
 			changed = true
 		case protocol.TrackCharacteristics:
-			s.transaction.pending = len(value) > 0
+			s.noteCharacteristics(value)
 		case protocol.TrackTransaction:
 			s.locks.tables = s.locks.tables || bytes.ContainsRune(value, 'L')
 		}
@@ -85,15 +94,15 @@ func (s *Session) canonical(name string) string {
 	return cmp.Or(s.dialect.Aliases[name], name)
 }
 
-// trackStatement is like track, but ignores the timeouts of single statements. MariaDB reports such a value as the session's,
+// trackStatement is like applyReports, but ignores the timeouts of single statements. MariaDB reports such a value as the session's,
 // and the true one with a later answer.
 func (s *Session) trackStatement(e *sqlscan.Effects, r *protocol.Reply) reports {
 	const timeout = "max_statement_time"
 	if s.usesTimeouts = s.usesTimeouts || e.Has(sqlscan.HasTimeout); !s.usesTimeouts || slices.Contains(e.Assigns, timeout) {
-		return s.track(r, e.Collation)
+		return s.applyReports(r, e.Collation)
 	}
 	before := s.variables.get(timeout)
-	found := s.track(r, e.Collation)
+	found := s.applyReports(r, e.Collation)
 	if others := slices.DeleteFunc(found.variables, func(v variable) bool { return v.name == timeout }); len(others) < len(found.variables) {
 		found.variables, found.changed = others, false
 		if s.variables.remove(timeout); before.name != "" {
