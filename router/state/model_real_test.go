@@ -16,7 +16,6 @@ import (
 	"github.com/go-mysql-org/go-mysql/mysql"
 
 	"ha/internal/polltest"
-	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 	"ha/router/protocol"
 )
@@ -48,10 +47,10 @@ type realServer struct {
 }
 
 func startRealServer(t *testing.T) *realServer {
-	node := mysqltest.Start(t, 1, func(c *mysqlctl.Config) {
-		// By default, MySQL ends the session's transaction at XA PREPARE. MariaDB keeps it, which is the harder case.
-		c.Options = append(c.Options, "--loose-xa-detach-on-prepare=OFF")
-	})[0]
+	node := mysqltest.Start(t, 1)[0]
+	if !mysqltest.OnMariaDB(t) { // MariaDB's sessions keep their transaction after XA PREPARE, which is the harder case
+		node.Exec("SET GLOBAL xa_detach_on_prepare = OFF")
+	}
 	mysqltest.Primary(t, 0, node)
 	node.Exec("CREATE DATABASE m", "CREATE USER m", "GRANT ALL ON m.* TO m",
 		"CREATE TABLE m.t (v INT NOT NULL)", "CREATE TABLE m.myisam (v INT) ENGINE=MyISAM",
