@@ -34,6 +34,12 @@ sessions: deps deps-older deps-mariadb deps-mariadb-11 ## compare moved sessions
 		HA_MYSQLD=$$server go test ./router/proxy -count=1 -v -timeout 24h -run '^TestDifferential$$' -args -differential.seed $(SEED) -differential.seeds $(SEEDS) -differential.moves 50 || status=1; \
 	done; exit $$status
 
+corpus: deps deps-mysql deps-mariadb build ## play SIZE=500 of the servers' own tests on clusters (root; downloads 500 MB); options: SEED, FLAVOR, TESTS=regexp, RESUME=1
+	@status=0; for flavor in $(or $(FLAVOR),mariadb mysql); do \
+		server=$(mariadbd); [ $$flavor = mariadb ] || server=$(call server_in,mysql-$(MYSQL)); \
+		scripts/deps.sh corpus $$flavor && HA_MYSQLD=$$server go run ./lab/corpus -seed $(SEED) -size $(or $(SIZE),500) -tests '$(value TESTS)' $(if $(RESUME),-resume) || status=1; \
+	done; exit $$status
+
 ledger: deps deps-mysql deps-mariadb deps-mariadb-11 ## check the router's answers to commits in CRASHES=200 crashes; option: SERVERS="mysql-8.4 mariadb-11.8 mariadb"
 	@status=0; for server in $(foreach s,$(or $(SERVERS),mysql-8.4 mariadb-11.8 mariadb),$(call server_in,$(s))); do \
 		HA_MYSQLD=$$server go test ./lab/e2e -count=1 -v -timeout 24h -run '^TestLedger$$' -args -ledger.crashes $(or $(CRASHES),200) || status=1; \

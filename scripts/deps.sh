@@ -12,6 +12,7 @@
 #   deps.sh mariadb [SERIES]
 #                         MariaDB 10.11 from Debian 12, or 11.8 from Debian 13, in a private prefix
 #   deps.sh mysql SERIES  MySQL 8.0 or 8.4 from conda-forge, using micromamba, mamba or conda
+#   deps.sh corpus FLAVOR the test suite of mysql or mariadb, and the client that plays it, from Debian
 #   deps.sh debian [mariadb]  a root directory of Debian unstable with mysql-server, or of Debian 12
 #                         with mariadb-server, for the installation test (needs root)
 #   deps.sh systemd [mariadb]  the same with systemd, for the test of the first week (needs root)
@@ -455,6 +456,41 @@ get_mariadb() {
 	rm -rf "$work"
 }
 
+# --- The servers' own test suites, on request ---------------------------------
+
+# Installs a suite as $deps/corpus-FLAVOR/suite, and its client as bin/mysqltest. The suites are under the GPL, so they
+# stay out of the repository. The server's packages supply the client's libraries.
+get_corpus() {
+	local name=corpus-$1 advice="the corpus suite needs Debian's packages" triple loader
+	local work=$deps/work-$name root=$deps/work-$name/root
+	[[ ! -e $deps/$name/.version ]] || return 0
+	case $1 in
+	mysql)
+		unpack_suite "$name" sid 420 "$advice" "mysql-server-core mysql-client-core" mysql-testsuite || return 0
+		write_wrapper "$root" usr/lib/mysql-test/bin/mysqltest '--character-sets-dir=$prefix/usr/share/mysql/charsets'
+		ln -s usr/lib/mysql-test "$root/suite"
+		;;
+	mariadb)
+		unpack_suite "$name" "${mariadb_suites[10.11]}" 70 "$advice" "mariadb-server-core libpcre2-posix3" \
+			"mariadb-test mariadb-test-data" || return 0
+		write_wrapper "$root" usr/bin/mariadb-test '--character-sets-dir=$prefix/usr/share/mysql/charsets'
+		mv "$root/bin/mariadb-test" "$root/bin/mysqltest"
+		ln -s usr/share/mysql/mysql-test "$root/suite"
+		;;
+	*)
+		lack "$name" "use mysql or mariadb"
+		return
+		;;
+	esac
+	if ! "$root/bin/mysqltest" --no-defaults --version >"$root/.version" 2>&1; then
+		lack "$name" "the downloaded client does not start: $(cat "$root/.version")"
+		return
+	fi
+	rm -rf "${deps:?}/$name"
+	mv "$root" "$deps/$name"
+	rm -rf "$work"
+}
+
 # --- Other programs that the tests start --------------------------------------
 
 # Unpacks packages of this machine's Debian release into $deps/NAME, because installing them would
@@ -730,6 +766,14 @@ if [[ ${1:-} == mariadb ]]; then
 	((${#missing[@]} == 0)) || exit 1
 	root=$deps/$(mariadb_name "${2:-10.11}")
 	say "MariaDB $(cat "$root/.version") in $root"
+	exit 0
+fi
+
+if [[ ${1:-} == corpus ]]; then
+	exec 9>"$deps/.lock-corpus"
+	flock 9
+	get_corpus "${2:-mysql}"
+	((${#missing[@]} == 0)) || exit 1
 	exit 0
 fi
 
