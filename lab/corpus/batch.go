@@ -23,8 +23,7 @@ type batch struct {
 
 	cluster cluster
 	control control
-	journey string   // the current one
-	emptied []string // see emptiedByRestart
+	journey string // the current one
 	result  result
 }
 
@@ -163,18 +162,9 @@ func (b *batch) compare(what string, want, got snapshot) {
 			b.count(what+", equal", 1)
 		case b.differsOnStock(name):
 			b.note(what+", different as with stock replication", b.describe(name))
-		case emptiedByRestart(want[name], got[name]):
-			b.emptied = append(b.emptied, name)
-			b.note(what+", emptied by a restart of the only server that had them in MEMORY", b.describe(name))
 		default:
 			b.fail("%s: %s has %d rows (%s), want %d (%s)",
 				what, b.describe(name), got[name].Rows, got[name].Digest, want[name].Rows, want[name].Digest)
 		}
 	}
-}
-
-// emptiedByRestart reports whether got is an empty MEMORY table that has another engine elsewhere. That happens with stock
-// replication too, because a session's default engine is not logged.
-func emptiedByRestart(want, got contents) bool {
-	return got.Rows == 0 && got.table.engine == "MEMORY" && want.Rows > 0 && want.table.engine != "MEMORY"
 }

@@ -24,7 +24,7 @@ var mySQL = flavor{
 	withoutTLS: "--ssl-mode=DISABLED",
 	client:     "mysql",
 	// Most of the tests' time goes into DDL, which these make cheaper.
-	settings:     "innodb_file_per_table=OFF\ninnodb_stats_persistent=OFF\ninnodb_doublewrite=OFF\ninnodb_sync_spin_loops=0\n",
+	settings:     "innodb_file_per_table=OFF\ninnodb_stats_persistent=OFF\ninnodb_sync_spin_loops=0\n",
 	stockOptions: []string{"--gtid-mode=ON", "--enforce-gtid-consistency=ON", "--mysqlx=OFF"},
 	autoPosition: "CHANGE REPLICATION SOURCE TO SOURCE_HOST='%s', SOURCE_USER='root', SOURCE_AUTO_POSITION=1",
 	noteGTIDs:    "SET @noted = @@global.gtid_executed",

@@ -81,7 +81,7 @@ func (b *batch) chooseVictims(ctx context.Context) ([]table, error) {
 		t, rows := all[name].table, all[name].Rows
 		owner := testSchema.FindString(name)
 		suitable := t.kind == "BASE TABLE" && t.engine != "MEMORY" && rows > 0 && rows <= undoMaxRows
-		if !suitable || taken[owner] == undoTablesPerTest || b.differsOnStock(name) || slices.Contains(b.emptied, name) {
+		if !suitable || taken[owner] == undoTablesPerTest || b.differsOnStock(name) {
 			continue
 		}
 		if t.engine != "InnoDB" || b.engine != "InnoDB" { // another server may have used the default engine

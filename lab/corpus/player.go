@@ -92,7 +92,8 @@ func (r *run) mysqltest(ctx context.Context, t *test, through *relay) (string, e
 	tmp := filepath.Join(dir, "tmp")
 	file := filepath.Join(dir, "script.test")
 	defer os.RemoveAll(dir)
-	if err := errors.Join(os.MkdirAll(tmp, 0o700), r.linkData(dir), os.WriteFile(file, []byte(t.script), 0o600)); err != nil {
+	script := []byte(pauseAfterDisconnects(t.script))
+	if err := errors.Join(os.MkdirAll(tmp, 0o700), r.linkData(dir), os.WriteFile(file, script, 0o600)); err != nil {
 		return "", err
 	}
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")

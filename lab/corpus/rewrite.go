@@ -32,6 +32,17 @@ func isolateNames(script, schema string) string {
 	return xaStatement.ReplaceAllString(script, "${0}"+schema)
 }
 
+var disconnect = regexp.MustCompile(`(?im)^\s*(--\s*)?disconnect\b.*\n`)
+
+// pauseAfterDisconnects gives the server time to detach a prepared XA transaction from its session. The suite waits by
+// counting sessions, which does not work on a shared server.
+func pauseAfterDisconnects(script string) string {
+	if !xaStatement.MatchString(script) {
+		return script
+	}
+	return disconnect.ReplaceAllString(script, "${0}--sleep 2\n")
+}
+
 const (
 	keptSuffix = "_kept"
 	keptDrops  = 4
