@@ -11,7 +11,7 @@ import (
 type Applier interface {
 	// ApplierStatus returns the state of the appliers of all channels.
 	ApplierStatus(ctx context.Context, q Querier) (ApplierStatus, error)
-	// WorkerError returns the error of the applier worker that failed last. If no worker has an error, or the
+	// WorkerError returns the error of the applier worker that failed first. If no worker has an error, or the
 	// query fails, it returns the given error of the applier's coordinator thread.
 	WorkerError(ctx context.Context, q Querier, coordinator ReplicaError) ReplicaError
 	// Applying reports whether a transaction is being applied.

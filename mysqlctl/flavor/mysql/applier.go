@@ -47,8 +47,9 @@ var columnOf = regexp.MustCompile(`^Column (\d+)( \(counting [^)]* 1\))? of tabl
 
 func (applierPart) WorkerError(ctx context.Context, q flavor.Querier, e flavor.ReplicaError) flavor.ReplicaError {
 	found := e
+	// Error 3030 only says that a worker had to commit after one that failed.
 	err := q.One(ctx, []any{&found.Number, &found.Text}, `SELECT LAST_ERROR_NUMBER, LAST_ERROR_MESSAGE FROM performance_schema.replication_applier_status_by_worker
- WHERE LAST_ERROR_NUMBER <> 0 AND LAST_ERROR_MESSAGE <> '' ORDER BY LAST_ERROR_TIMESTAMP DESC LIMIT 1`)
+ WHERE LAST_ERROR_NUMBER <> 0 AND LAST_ERROR_MESSAGE <> '' ORDER BY LAST_ERROR_NUMBER = 3030, LAST_ERROR_TIMESTAMP LIMIT 1`)
 	if err != nil && !errors.Is(err, sql.ErrNoRows) {
 		return e
 	}
