@@ -67,3 +67,23 @@ func TestPromotionEndsTheRefillFilter(t *testing.T) {
 		t.Errorf("the promoted server ignores %s", got)
 	}
 }
+
+// The restart has emptied the replica's table, so replicating the conversion would not bring its rows back.
+func TestRefillOfATableWithAnotherEngineOnThePrimary(t *testing.T) {
+	ctx, p, r := stoppedWithMemoryTable(t)
+	p.Exec("ALTER TABLE app.m ENGINE=InnoDB", "INSERT INTO app.m VALUES (2)")
+	own, err := r.Files.MemoryTables()
+	must(t, err)
+	fill, err := p.Tables.MemoryRows(ctx, own)
+	must(t, err)
+	r.Tables.RefillNext(&fill)
+	must(t, r.Start(ctx))
+	p.Exec("INSERT INTO app.m VALUES (3)")
+	polltest.Eventually(t, enough, "all is applied", func() bool {
+		must(t, r.Replica.Follow(ctx, p.Source(), false))
+		return r.MustStatus().Executed.Contains(p.MustStatus().Executed)
+	})
+	if got := r.Rows("SELECT id FROM app.m ORDER BY id"); got != "1\n2\n3\n" {
+		t.Errorf("the replica has the rows %q", got)
+	}
+}

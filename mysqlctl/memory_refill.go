@@ -122,15 +122,25 @@ func (s *Tables) LogEmptiedTables(ctx context.Context) error {
 		if err := s.refills.writeRefill(n); err != nil {
 			return err
 		}
-		table := n.Tables[0].quoted()
-		if err := s.conn.commit(ctx, fl.LogEmptied(table)); err != nil && !flavor.Is(err, flavor.NoSuchTable) {
-			return fmt.Errorf("log that %s is empty: %w", table, err)
+		if err := s.logEmptied(ctx, n.Tables[0]); err != nil && !flavor.Is(err, flavor.NoSuchTable) {
+			return fmt.Errorf("log that %s is empty: %w", n.Tables[0].quoted(), err)
 		}
 		if len(n.Tables) == 1 {
 			break
 		}
 	}
 	return relayPolicyOf(fl).endRefill(s.refills, n)
+}
+
+// logEmptied spares a table that a refill has given the former primary's durable engine.
+func (s *Tables) logEmptied(ctx context.Context, t MemoryTable) error {
+	const selectDurable = `SELECT COUNT(*) > 0 FROM information_schema.TABLES
+ WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? AND ENGINE <> 'MEMORY'`
+	var durable bool
+	if err := s.conn.readOne(ctx, []any{&durable}, selectDurable, t.Schema, t.Name); err != nil || durable {
+		return err
+	}
+	return s.conn.commit(ctx, s.conn.flavor().LogEmptied(t.quoted()))
 }
 
 // startApplier starts the applier, and makes it ignore MEMORY tables that a restart left empty. Tables that were

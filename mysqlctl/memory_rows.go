@@ -58,6 +58,11 @@ func (s *Tables) memoryRows(ctx context.Context, also []MemoryTable) (Refill, er
 	if err != nil {
 		return out, err
 	}
+	stored, gone, err := onlyInReplicaMemory(ctx, r, also, tables)
+	if err != nil {
+		return out, err
+	}
+	tables = append(tables, stored...)
 	var locks []string
 	for _, t := range tables {
 		locks = append(locks, t.quoted()+" READ")
@@ -78,20 +83,34 @@ func (s *Tables) memoryRows(ctx context.Context, also []MemoryTable) (Refill, er
 			return out, fmt.Errorf("%s.%s: %w", tables[i].Schema, tables[i].Name, err)
 		}
 	}
-	for _, t := range also {
-		if slices.ContainsFunc(tables, func(o MemoryTable) bool { return o.quoted() == t.quoted() }) {
+	out.Tables = slices.Concat(tables, gone)
+	return out, nil
+}
+
+// onlyInReplicaMemory sorts out a replica's MEMORY tables that are not among the primary's. Those that have another engine
+// on the primary must be refilled too: they were converted, or created under a session's default engine, which is not logged.
+func onlyInReplicaMemory(ctx context.Context, r *compare.Reader, replica, primary []MemoryTable) (stored, gone []MemoryTable, err error) {
+	const selectType = "SELECT TABLE_TYPE FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ?"
+	for _, t := range replica {
+		if slices.ContainsFunc(primary, func(o MemoryTable) bool { return o.quoted() == t.quoted() }) {
 			continue
 		}
-		there := false
-		if err := r.Rows(ctx, func([]string) { there = true }, "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ?", t.Schema, t.Name); err != nil {
-			return out, err
+		var tableType string
+		if err := r.Rows(ctx, func(v []string) { tableType = v[0] }, selectType, t.Schema, t.Name); err != nil {
+			return nil, nil, err
 		}
-		if !there { // a table that still exists has changed its engine, and the applier will replicate that change
-			tables = append(tables, MemoryTable{Schema: t.Schema, Name: t.Name, Gone: true})
+		switch tableType {
+		case "":
+			gone = append(gone, MemoryTable{Schema: t.Schema, Name: t.Name, Gone: true})
+		case "BASE TABLE":
+			stored = append(stored, MemoryTable{Schema: t.Schema, Name: t.Name})
+		case "VIEW", "SEQUENCE": // the applier will drop the table
+		default:
+			return nil, nil, fmt.Errorf("%w: %s.%s is of the type %s on the primary, and cannot be refilled: rebuild this replica",
+				ErrUnsupported, t.Schema, t.Name, tableType)
 		}
 	}
-	out.Tables = tables
-	return out, nil
+	return stored, gone, nil
 }
 
 const selectMemoryTables = "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND TABLE_TYPE <> 'TEMPORARY' AND TABLE_SCHEMA NOT IN " +
