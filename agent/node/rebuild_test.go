@@ -88,7 +88,7 @@ func TestFailedSwapEndsTheRebuild(t *testing.T) {
 			return r != nil && r.Phase == raftfsm.CopyReady
 		})
 		// As on a full disk, the position of the old data cannot be recorded.
-		if err := os.Mkdir(filepath.Join(b.md.Dir, "ha.replaced"), 0o700); err != nil {
+		if err := os.MkdirAll(filepath.Join(b.md.Dir, "ha.replaced", "x"), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		if a := b.order(raftfsm.Order{Token: b.next(), Op: raftfsm.OpSwap, Lease: 19}); a.Code != coded.CodeFailed {
