@@ -67,7 +67,7 @@ func (s *Files) identityServerID() (uint32, bool) {
 // the server skips the events that carry its own server_id.
 func (s *Files) prepareIdentity(fl flavor.Flavor) error {
 	_, byServerID := s.identityServerID()
-	switch isMySQL := fsutil.Exists(filepath.Join(s.cfg.DataDir, "mysql.ibd")); {
+	switch isMySQL := fsutil.MayExist(filepath.Join(s.cfg.DataDir, "mysql.ibd")); {
 	case fl.Has(flavor.OwnUUID) && byServerID, !fl.Has(flavor.OwnUUID) && isMySQL:
 		return fmt.Errorf("%w: %s is %s and cannot open %s: install the server that made these data, or set mysql.mysqld to its path",
 			ErrOtherFlavor, s.cfg.Mysqld, fl.Product(), s.cfg.DataDir)
