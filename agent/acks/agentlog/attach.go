@@ -29,8 +29,7 @@ type connection struct {
 	*binlog.Stream
 	log   string // the UUID of the log that the stream continues
 	close func()
-	// describe asks the source about itself on another connection. It is nil if its encryption cannot change while it runs.
-	describe func(context.Context) (flavor.SourceInfo, error)
+	gate  *encryptionGate // nil if the source's encryption cannot change while it runs
 }
 
 // session is a connection to the source that can still run queries.
@@ -62,7 +61,9 @@ func (l *Log) attach(ctx context.Context, to *target) (*connection, error) {
 		return nil, err
 	}
 	if s.flavor.Has(flavor.SwitchesEncryption) {
-		c.describe = func(ctx context.Context) (flavor.SourceInfo, error) { return l.describe(ctx, to, verify) }
+		login := func(ctx context.Context) (session, error) { return l.login(ctx, to, verify) }
+		c.gate = &encryptionGate{login: login, questions: make(chan chan<- bool), executed: s.Executed}
+		go c.gate.run(ctx)
 	}
 	return c, nil
 }
@@ -73,18 +74,13 @@ func (l *Log) SourceExecuted(ctx context.Context, from raftfsm.Source) (gtid.Set
 	if err != nil {
 		return gtid.Set{}, err
 	}
-	info, err := l.describe(ctx, &target{Source: from}, verify)
-	return info.Executed, err
-}
-
-func (l *Log) describe(ctx context.Context, to *target, verify *tls.Config) (flavor.SourceInfo, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	s, err := l.login(ctx, to, verify)
+	s, err := l.login(ctx, &target{Source: from}, verify)
 	if err == nil {
 		_ = s.Quit()
 	}
-	return s.SourceInfo, err
+	return s.Executed, err
 }
 
 // login connects to the source and asks it about itself. The connection is closed when ctx ends.

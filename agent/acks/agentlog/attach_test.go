@@ -1,7 +1,6 @@
 package agentlog
 
 import (
-	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -39,17 +38,7 @@ func TestEncryptedRowsAreNotStored(t *testing.T) {
 		t.Errorf("a new connection: %v", err)
 	}
 	must(t, r.log.Seal())
-	files, err := filepath.Glob(filepath.Join(r.cfg.Dir, "binlog.*"))
-	must(t, err)
-	var all []byte
-	for _, name := range files {
-		text, err := os.ReadFile(name)
-		must(t, err)
-		all = append(all, text...)
-	}
-	if !bytes.Contains(all, []byte("public")) || bytes.Contains(all, []byte("confidential")) {
-		t.Errorf("the log must have only the row from before the encryption: %q", all)
-	}
+	r.hasOnlyPublicRow()
 }
 
 // Whatever is done to the files of the only acker, it acknowledges nothing more under its old identity.

@@ -77,8 +77,7 @@ func (l *Log) consume(ctx context.Context, from *connection, to target) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, from.close)()
-	a := &acker{l: l, to: from.Stream, on: to.ack, log: from.log, events: binlog.NewDecoder(), done: ctx.Done(),
-		rotated: func() error { return from.checkEncryption(ctx, cancel) }}
+	a := &acker{l: l, to: from.Stream, on: to.ack, log: from.log, events: binlog.NewDecoder(), done: ctx.Done(), gate: from.gate}
 	from.OnDrained(a.acknowledge) // what arrives during one sync shares the next
 	handle := func(p binlog.Piece) error {
 		if err := a.write(ctx, p); err != nil || !a.syncDue() {
@@ -111,20 +110,18 @@ type acker struct {
 	begun        *binlog.TxHeader
 	began        time.Time       // when the current transaction began
 	received     gtid.Set        // the last result of Config.AwaitReceived
-	rotated      func() error    // called when the source begins a new binary log
+	gate         *encryptionGate // may be nil
 	done         <-chan struct{} // closed when the connection is given up
 }
 
 func (a *acker) write(ctx context.Context, p binlog.Piece) error {
 	if p.First {
-		file := a.pos.File
-		if a.pos.Advance(p.Raw); file != "" && a.pos.File != file {
-			if err := a.rotated(); err != nil {
-				return err
-			}
-		}
+		a.pos.Advance(p.Raw)
 	}
 	e, ours, err := a.events.Read(p)
+	if err == nil && a.gate != nil {
+		err = a.gate.admit(ctx, a.pos.File, p, e.Begins != nil)
+	}
 	if err != nil {
 		return err
 	}
