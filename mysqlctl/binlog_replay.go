@@ -136,7 +136,7 @@ func (s *Binlogs) Replay(ctx context.Context, want gtid.Set, stall time.Duration
 			return fmt.Errorf("replay: %w", ctx.Err())
 		}
 	}
-	if err := s.replica.StopApplier(ctx); err != nil {
+	if err := s.replica.stopApplier(ctx); err != nil {
 		return fmt.Errorf("replay: %w", err)
 	}
 	return s.conn.execUninterrupted(ctx, fl.ResetReplica())

@@ -42,7 +42,7 @@ func (f *memoryFilter) start(ctx context.Context) error {
 
 // resume restarts an applier that has stopped because of a MEMORY table. Otherwise it returns ErrApplier.
 func (f *memoryFilter) resume(ctx context.Context) error {
-	if err := f.replica.StopApplier(ctx); err != nil { // it may still be stopping
+	if err := f.replica.stopApplier(ctx); err != nil { // it may still be stopping
 		return err
 	}
 	st, err := f.monitor.Status(ctx)

@@ -132,6 +132,7 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 	if err := s.refills.recordRefill(fill); err != nil {
 		return err
 	}
+	checkCutoff := s.Monitor.cutoffs.beforeStart(fl, w)
 	runRepairs(s.repairsBeforeStart(fl, w))
 	args := s.Options.commandLine(fl, initFile, w, truncate)
 	s.Options.logOverridden(userOpts, args)
@@ -152,6 +153,9 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 	}
 	runRepairs(s.repairsAfterStart(ctx, fill))
 	if err := s.checkStartedReplica(ctx); err != nil {
+		return err
+	}
+	if err := checkCutoff(ctx); err != nil {
 		return err
 	}
 	// Record now, before clients can write, whether the server is empty. If so, its binary log will hold all its data.

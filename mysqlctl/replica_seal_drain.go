@@ -25,6 +25,9 @@ const drainSlice = 50 * time.Millisecond
 // partial transaction it takes 2 to 4 ms.
 const applierStopGrace = 40 * time.Millisecond
 
+// nontransactionalGrace is how long an applier may go on before it is stopped inside a change that it cannot roll back.
+const nontransactionalGrace = time.Second
+
 // Position reads the GTIDs that the server has received, and then those that it has executed. The sets
 // can still grow unless the receiver and writes have been stopped: see SealReplica and Fence.
 func (s *Replica) Position(ctx context.Context) (Position, error) {
@@ -52,7 +55,7 @@ func (s *Replica) SealReplica(ctx context.Context) (Position, error) {
 	}
 	if len(s.conn.pending.with(flavor.ChangesChannel)) > 0 { // STOP REPLICA would block behind the unfinished statement, even if no receiver runs
 		if pos, running, err := s.position(ctx); err != nil || running == 0 {
-			return pos, err
+			return pos, s.checkRelayEnd(ctx, pos, err)
 		}
 	}
 	if err := s.stopReceiver(ctx); err != nil {
@@ -63,7 +66,15 @@ func (s *Replica) SealReplica(ctx context.Context) (Position, error) {
 		return Position{}, fmt.Errorf("%w: %d replication I/O threads are still running", ErrNotSealed, running)
 	}
 	s.monitor.skips.check(fl, pos.ServerUUID, false)
-	return pos, err
+	return pos, s.checkRelayEnd(ctx, pos, err)
+}
+
+// checkRelayEnd looks for a partly received change, unless err says that the position could not be read.
+func (s *Replica) checkRelayEnd(ctx context.Context, pos Position, err error) error {
+	if err != nil {
+		return err
+	}
+	return s.monitor.cutoffs.receiverStopped(ctx, pos.Received, pos.Executed)
 }
 
 func (s *Replica) applier(ctx context.Context) (flavor.ApplierStatus, error) {
@@ -78,11 +89,19 @@ func (s *Replica) applier(ctx context.Context) (flavor.ApplierStatus, error) {
 // starts a stopped applier and does not wait for a partly received transaction. It returns ErrApplier
 // if the applier stops with an error, and takes 1 ms if there is nothing to drain.
 func (s *Replica) Drain(ctx context.Context) (gtid.Set, error) {
-	fl := s.conn.flavor()
-	first, err := s.Position(ctx)
+	first, receivers, err := s.position(ctx)
 	if err != nil {
 		return gtid.Set{}, err
 	}
+	executed, err := s.drain(ctx, first)
+	if err != nil || receivers > 0 {
+		return executed, err
+	}
+	return executed, s.monitor.cutoffs.receiverStopped(ctx, first.Received, executed)
+}
+
+func (s *Replica) drain(ctx context.Context, first Position) (gtid.Set, error) {
+	fl := s.conn.flavor()
 	if first.Executed.Contains(first.Received) {
 		return first.Executed, nil
 	}
@@ -139,8 +158,38 @@ func (s *Replica) disableSemiSyncSource(ctx context.Context) error {
 
 // StopApplier stops the applier without waiting for the rest of a partly received transaction, for
 // which STOP REPLICA waits a minute. It kills the threads that have such a transaction open, which rolls
-// it back; it is applied again once it is complete. The receiver must be stopped.
+// it back; it is applied again once it is complete. The receiver must be stopped. If that may leave a part of a change in
+// a nontransactional table, the data are marked as unverified.
 func (s *Replica) StopApplier(ctx context.Context) error {
+	fl, cutoffs := s.conn.flavor(), s.monitor.cutoffs
+	if fl.Has(flavor.KeepsRelayLog) { // its applier finishes a complete transaction unless it is killed
+		return s.stopApplier(ctx)
+	}
+	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel); err != nil {
+		return fmt.Errorf("stop applier: %w", err)
+	}
+	before, err := s.applier(ctx)
+	if before.Running == 0 || err == nil && before.Drained() {
+		return s.stopApplier(ctx)
+	}
+	// A parallel applier abandons the transaction that it is handing to a worker.
+	if len(cutoffs.next(before.Executed)) > 0 {
+		if err := fl.WaitExecuted(ctx, s.conn.read, before.Received, nontransactionalGrace); err != nil {
+			return fmt.Errorf("stop applier: %w", err)
+		}
+	}
+	stopErr := s.stopApplier(ctx)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), nontransactionalGrace) // the stop outlasts ctx too
+	defer cancel()
+	after, err := fl.ApplierStatus(ctx, s.conn.read)
+	if err == nil {
+		err = cutoffs.interrupted(ctx, cutoffs.next(after.Executed), after.Executed)
+	}
+	return errors.Join(stopErr, err)
+}
+
+// stopApplier is StopApplier without the check for a partly applied change.
+func (s *Replica) stopApplier(ctx context.Context) error {
 	fl := s.conn.flavor()
 	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel); err != nil {
 		return fmt.Errorf("stop applier: %w", err)
@@ -180,6 +229,12 @@ func (s *Replica) killApplier(ctx context.Context, fl flavor.Flavor) error {
 	pos, err := s.Position(ctx)
 	if err != nil {
 		return err
+	}
+	if fl.Has(flavor.KeepsRelayLog) && !pos.Executed.Contains(pos.Received) {
+		// A worker would not get the rest of a change that it cannot roll back.
+		if busy, err := s.monitor.cutoffs.busy(ctx); busy || err != nil {
+			return err
+		}
 	}
 	ids, err := fl.ApplierSessions(ctx, s.conn.read, pos.All())
 	if err != nil {

@@ -54,7 +54,8 @@ func New(cfg Config, log *slog.Logger) *Server {
 	s.Monitor = &Monitor{
 		cfg: cfg, log: log, proc: s.Process, files: s.Files, relay: s.relay, refills: s.refills,
 		conn: s.Connections, source: s.Primary, purged: &purgedSet{files: s.Files, conn: s.Connections},
-		skips: &skipWatch{files: s.Files},
+		skips:   &skipWatch{files: s.Files},
+		cutoffs: &cutoffWatch{files: s.Files, relay: s.relay, refills: s.refills, conn: s.Connections},
 	}
 	s.Accounts = &Accounts{cfg: cfg, conn: s.Connections}
 	s.Replica = &Replica{
@@ -140,6 +141,7 @@ type Monitor struct {
 	source  *Primary
 	purged  *purgedSet
 	skips   *skipWatch
+	cutoffs *cutoffWatch
 
 	progress  progress
 	attaching attaching

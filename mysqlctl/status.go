@@ -108,6 +108,7 @@ func (s *Monitor) status(ctx context.Context) (Status, error) {
 	semiSync := fl.Has(flavor.SemiSyncSourceLoaded) && fl.Has(flavor.SemiSyncReplicaLoaded)
 	// A Binlog Dump thread under the agent's own account serves the agent (see Dump), not a replica.
 	st.DumpThreads = slices.DeleteFunc(st.DumpThreads, func(d DumpThread) bool { return d.User == s.cfg.Account.User })
+	s.cutoffs.polled(ctx, &st)
 	s.repeatLostAck(fl, &st)
 	s.skips.check(fl, info.UUID, !st.ReadOnly && st.Replica == nil) // after the position was read, so that it covers that position
 	st.Problems = append(problems(semiSync, raw.Variables, st.Replica), s.filterProblems(&st)...)

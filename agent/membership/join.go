@@ -32,8 +32,10 @@ const (
 // member returns this node's member record, without the fields that the cluster's oldest agents do not support.
 func (svc *Service) member() raftfsm.Member {
 	c, s := svc.Config, svc.Cluster.State()
+	// Fitness refuses a replica with a partly applied change too, but lets an operator accept the loss.
+	unproven := !c.Witness && host.Unverified(c) && mysqlctl.PartlyApplied(c.MySQL.DataDir) == ""
 	m := raftfsm.Member{ID: svc.ID, Name: c.Name, Address: c.Advertise, Witness: c.Witness,
-		Zone: c.Zone, Priority: c.Priority, NoPromote: c.NoPromote || !c.Witness && host.Unverified(svc.Config)}
+		Zone: c.Zone, Priority: c.Priority, NoPromote: c.NoPromote || unproven}
 	if c.Role == config.RoleFollower {
 		m.NoPromote, m.Follower = true, s.At(raftfsm.LevelFollower)
 	}

@@ -42,6 +42,9 @@ func (e *executor) fetchMissing(ctx context.Context, o raftfsm.Order) error {
 	if err := e.sup.EnsureUp(ctx); err != nil {
 		return err
 	}
+	if err := e.refusePartlyApplied(); err != nil {
+		return err
+	}
 	began := time.Now()
 	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
 	e.sealed = false
@@ -56,6 +59,22 @@ func (e *executor) fetchMissing(ctx context.Context, o raftfsm.Order) error {
 	e.sealed = true
 	e.log.Info("received the missing transactions", "from", o.Source.Host, "took", time.Since(began).Round(time.Millisecond))
 	return nil
+}
+
+// refusePartlyApplied keeps a server from fetching a change of which it would repeat one part or skip the other.
+func (e *executor) refusePartlyApplied() error {
+	if why := mysqlctl.PartlyApplied(e.cfg.MysqlDir); why != "" {
+		return coded.Refused(coded.CodeUnverified, "this server cannot fetch the missing transactions: %s", why)
+	}
+	return nil
+}
+
+// reportPartlyApplied tells the coordinator that this server is unfit, ahead of an answer on which it would promote it.
+func (e *executor) reportPartlyApplied(ctx context.Context, op raftfsm.Op) {
+	precedesPromotion := op == raftfsm.OpSeal || op == raftfsm.OpPrepare
+	if precedesPromotion && mysqlctl.PartlyApplied(e.cfg.MysqlDir) != "" {
+		e.obs.ReportNow(ctx)
+	}
 }
 
 // Fetch makes a server replicate from src until it has received the transactions in set, and then stops the I/O
