@@ -57,6 +57,7 @@ func (l *Locations) Read(ctx context.Context) *Catalog {
 	c := l.newCatalog()
 	l.readBackups(ctx, c)
 	l.readArchives(ctx, c)
+	c.Now = time.Now()
 	return c
 }
 
@@ -185,6 +186,16 @@ func (c *Catalog) breakChain(s Store, damage *pack.DamageError) {
 
 // Logs returns the archive with the given location.
 func (c *Catalog) Logs(where string) archive.Logs { return c.logs[where] }
+
+// Listed returns the logs of the archive with the given location.
+func (c *Catalog) Listed(where string) []archive.Log {
+	for _, x := range c.Archives {
+		if x.Where == where {
+			return x.Logs
+		}
+	}
+	return nil
+}
 
 // In returns the catalog with the backups of only one store.
 func (c *Catalog) In(s Store) *Catalog {

@@ -56,6 +56,7 @@ func (r *Restore) prepare(ctx context.Context, binlogs *mysqlctl.Binlogs, m *Res
 	last, until := stage == len(r.staged)-1, binlog.Until{}
 	if last {
 		until = r.Until
+		until.Misdated = r.chosen.Misdated
 	}
 	found, err := binlogs.PrepareReplay(ctx, m.Set, r.staged[stage], until)
 	if err != nil {

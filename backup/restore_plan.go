@@ -98,14 +98,13 @@ func (r *Restore) choose(ctx context.Context) (err error) {
 	req := plan.Request{History: r.History, Until: r.Until, Backup: r.Backup, NoLogs: !r.replays(), NamedLogs: r.Logs != "", Replace: r.Replace != nil, Fallback: r.Fallback,
 		Own: r.From.Running.Current().ID, Member: r.Member && !r.temporary(), Undo: r.Work != nil}
 	if r.catalog != nil {
-		r.chosen, err = plan.Restore(&r.catalog.Contents, req)
-		return err
+		return r.askPlanner(ctx, req)
 	}
 	for deadline, first := time.Now().Add(r.Await), true; ; first = false {
 		if r.catalog, err = r.read(ctx); err != nil {
 			return err
 		}
-		if r.chosen, err = plan.Restore(&r.catalog.Contents, req); coded.Word(err) != coded.CodeNotReached || !time.Now().Before(deadline) {
+		if err = r.askPlanner(ctx, req); coded.Word(err) != coded.CodeNotReached || !time.Now().Before(deadline) {
 			return cmp.Or(ctx.Err(), err)
 		}
 		if first {

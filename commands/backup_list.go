@@ -97,6 +97,9 @@ func restorableText(c *backup.Catalog, histories []plan.Restorable) string {
 		if _, why := plan.RecoveryPoint(&c.Contents, h.ID); why != "" && h.Chosen {
 			b.WriteString(indent + "no later time can be restored until the next backup: " + why + "\n")
 		}
+		if why := plan.Misdated(&c.Contents, h.ID); why != "" && h.Chosen {
+			b.WriteString(indent + "until the next backup, later moments can be restored only by GTID: " + why + "\n")
+		}
 	}
 	if last := backup.LastTested(own); last != nil {
 		b.WriteString(last.Name + " was verified at " + last.LastTest.At.UTC().Format(time.RFC3339))

@@ -171,12 +171,15 @@ func describe(ctx context.Context, log string) (h header, err error) {
 	if h.Before, h.After, err = binlog.Verify(ctx, log, -1); err != nil {
 		return h, err
 	}
+	var times binlog.Times
 	_, err = binlog.ReadTransactions(log, func(t binlog.TxHeader, _, _ int64) error {
+		times.Add(t)
 		if h.Last = t.At.UTC(); h.First.IsZero() {
 			h.First = h.Last
 		}
 		return nil
 	})
+	h.Runs = times.Runs()
 	return h, err
 }
 

@@ -36,6 +36,8 @@ type Log struct {
 	Before, After gtid.Set
 	// First and Last are commit times. For a file that another one follows, Last is only a lower bound.
 	First, Last time.Time
+	// Runs summarises all commit times. It is nil for such a file, and for a piece of a release before 0.5.0.
+	Runs []binlog.Run
 	// Damage says why the log cannot be used, and Missing is true if it does not exist. The other fields may then be empty.
 	Damage  string
 	Missing bool
@@ -155,7 +157,8 @@ func (r *Indexer) remember(x *Index) {
 func readLog(ctx context.Context, logs Logs, name string) (Log, error) {
 	if s, ok := logs.(*Stored); ok && IsPiece(name) {
 		h, err := readHeader(ctx, s.pieces, name)
-		return Log{Name: name, Before: h.Before, After: h.After, First: h.First, Last: h.Last, of: history.History{ID: h.History, Cluster: h.Cluster}}, err
+		return Log{Name: name, Before: h.Before, After: h.After, First: h.First, Last: h.Last, Runs: h.Runs,
+			of: history.History{ID: h.History, Cluster: h.Cluster}}, err
 	}
 	h, err := Head(ctx, logs, name)
 	if err != nil && binlog.IsEncrypted(localPath(logs, name)) {
@@ -182,9 +185,10 @@ func endFiles(ctx context.Context, logs Logs, all []Log) error {
 		case i+1 < len(all) && all[i+1].Damage == "" && !all[i+1].First.IsZero() && missingBetween(l.Name, all[i+1].Name) == "":
 			l.After = all[i+1].Before
 		default:
-			set, at, err := endOfFile(ctx, logs, l.Name)
+			var times binlog.Times
+			set, at, err := endOfFile(ctx, logs, l.Name, &times)
 			if err == nil {
-				l.After, l.Last = set.Union(l.Before), at
+				l.After, l.Last, l.Runs = set.Union(l.Before), at, times.Runs()
 			} else if err := l.noteDamage(fmt.Errorf("%s: %w", l.Name, err)); err != nil {
 				return err
 			}
@@ -193,7 +197,7 @@ func endFiles(ctx context.Context, logs Logs, all []Log) error {
 	return nil
 }
 
-func endOfFile(ctx context.Context, logs Logs, name string) (set gtid.Set, at time.Time, err error) {
+func endOfFile(ctx context.Context, logs Logs, name string, times *binlog.Times) (set gtid.Set, at time.Time, err error) {
 	path := localPath(logs, name)
 	if path == "" || isCompressed(path) {
 		dir, err := os.MkdirTemp("", "ha-log-")
@@ -205,7 +209,7 @@ func endOfFile(ctx context.Context, logs Logs, name string) (set gtid.Set, at ti
 			return set, at, err
 		}
 	}
-	return binlog.ReadEnd(path)
+	return times.ReadEnd(path)
 }
 
 // checkHistory takes the history from the pieces if the archive's own record is lost, and rejects pieces that were

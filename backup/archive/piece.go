@@ -104,6 +104,7 @@ type header struct {
 	After      gtid.Set         `json:"gtids_after"`
 	First      time.Time        `json:"first_commit,omitzero"`
 	Last       time.Time        `json:"last_commit,omitzero"`
+	Runs       []binlog.Run     `json:"runs,omitempty"` // nil before release 0.5.0
 	Recipients crypt.Recipients `json:"recipients,omitempty"`
 	// Bytes and SHA256 describe what follows the header, so that damage can be distinguished from a wrong key.
 	Bytes  int64  `json:"bytes"`

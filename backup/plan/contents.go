@@ -2,7 +2,8 @@
 // of restorable ranges, the recovery point, the restore test and retention all ask it.
 //
 // Its functions are pure: they get the [Contents] of the stores, and read neither a store nor the clock. Start at
-// restore.go. histories.go chooses the line of ancestry, and walk.go follows the logs along it.
+// restore.go. histories.go chooses the line of ancestry, and walk.go follows the logs along it. doubts.go finds
+// the times that a wrong clock has made ambiguous.
 package plan
 
 import (
@@ -21,6 +22,8 @@ type Contents struct {
 	Clusters []Cluster
 	// Unread is the error of a store or an archive that could not be read, and so may have newer data.
 	Unread error
+	// Now, if set, is the reader's time after the reading. Nothing in the stores can be later.
+	Now time.Time
 }
 
 // Backup is a backup that was completed.

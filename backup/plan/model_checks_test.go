@@ -40,6 +40,10 @@ var mustCover = []string{
 }
 
 func TestModel(t *testing.T) {
+	playSeeds(t, mustCover, func(w *world, _ uint64) { w.play() })
+}
+
+func playSeeds(t *testing.T, mustCover []string, play func(w *world, seed uint64)) {
 	covered := [2]map[string]int{{}, {}}
 	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -50,7 +54,7 @@ func TestModel(t *testing.T) {
 				}
 				t.Fatalf("-model.seed=%d -model.runs=1, after %d events: %s", seed, len(w.trace), fmt.Sprintf(format, args...))
 			}
-			w.play()
+			play(w, seed)
 		})
 	}
 	for _, kind := range mustCover {

@@ -72,7 +72,8 @@ func (w *world) backup(e *era) {
 		w.note("lagging donor")
 	}
 	k.Set, k.Copied, k.Stored = e.setAt(n), w.pass(time.Second), w.pass(time.Second)
-	w.Backups, w.objects[k.Where] = append(w.Backups, k), object{era: e, rows: e.rows[:n]}
+	k.Began, k.Copied, k.Stored = k.Began.Add(w.skew.donor), k.Copied.Add(w.skew.donor), k.Stored.Add(w.skew.donor)
+	w.Backups, w.objects[k.Where] = append(w.Backups, k), object{era: e, rows: e.rows[:n], stored: w.now}
 	w.note("backup", e.ID, k.Where, k.Set, k.Began, k.Copied)
 }
 

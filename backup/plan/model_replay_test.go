@@ -18,6 +18,7 @@ type restored struct {
 	set  gtid.Set
 	last time.Time // of the last transaction that was replayed
 	stop *row      // the transaction before which the replay stopped
+	past bool      // the backup has a transaction from after the stop
 }
 
 func (w *world) execute(req plan.Request) (*restored, error) {
@@ -34,10 +35,17 @@ func (w *world) execute(req plan.Request) (*restored, error) {
 		var until binlog.Until
 		if i == len(p.Stages)-1 {
 			until = req.Until
+			until.Misdated = p.Misdated
 		}
 		for _, step := range stage {
 			w.replay(got, step, until, from.era.restores+i)
 		}
+	}
+	if got.past { // the restore tries again without this backup
+		all := w.Backups
+		defer func() { w.Backups = all }()
+		w.Backups = slices.DeleteFunc(slices.Clone(all), func(k plan.Backup) bool { return k.Where == p.Backup.Where })
+		return w.execute(req)
 	}
 	if got.stop == nil && p.Short == "" && (p.Stops || !got.set.Contains(p.Set)) {
 		w.fail("%+v: the logs end at %s, which is not what the plan promised", req, got.set)
@@ -65,6 +73,8 @@ func (w *world) replay(got *restored, step plan.Step, until binlog.Until, restor
 			w.covered["log cut at a fork"]++
 			return
 		case got.set.Contains(r.id):
+			late := !until.Time.IsZero() && !r.logged.Before(until.Time) && !until.Misdated.Has(r.logged)
+			got.past = got.past || late
 		case r.id.Equal(until.GTID) || !until.Time.IsZero() && !r.logged.Before(until.Limit(r.after)):
 			got.stop = r
 			return

@@ -11,6 +11,7 @@ import (
 	"ha/backup/archive"
 	"ha/backup/plan"
 	"ha/internal/history"
+	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 )
 
@@ -19,6 +20,7 @@ type row struct {
 	at, logged time.Time // when it was committed, and what the log says
 	id, after  gtid.Set  // its GTID, which is empty if it bypassed the log, and the server's GTIDs with it
 	era        *era
+	header     binlog.TxHeader
 }
 
 func (r *row) unlogged() bool { return r.id.IsEmpty() }
@@ -98,9 +100,10 @@ type archiver struct {
 
 // object is the truth about a backup, a log, an archive or a cluster's record.
 type object struct {
-	era  *era
-	rows rows // the data at its end
-	from int  // a log's first row
+	era    *era
+	rows   rows      // the data at its end
+	from   int       // a log's first row
+	stored time.Time // when a backup was completed
 }
 
 type world struct {
@@ -109,6 +112,7 @@ type world struct {
 	mariaDB    bool
 	lossy      bool // objects get lost, and clusters end without archiving their last transactions
 	now        time.Time
+	skew       skew
 	prunedTo   time.Time
 	eras, live []*era
 	objects    map[string]object
@@ -127,7 +131,7 @@ func (w *world) name(kind string) string {
 
 func (w *world) note(kind string, details ...any) {
 	w.covered[kind]++
-	w.trace = append(w.trace, fmt.Sprint(w.now.Format("04:05.000 "), kind, " ", details))
+	w.trace = append(w.trace, fmt.Sprint(w.now.Format("15:04:05.000 "), kind, " ", details))
 }
 
 // pass advances the clock by up to the given time.
@@ -173,11 +177,15 @@ func (w *world) write(e *era) {
 		if w.mariaDB {
 			g := gtid.DomainGTID{ServerID: e.server, Number: set.Count() + 1}
 			r.logged, r.id, r.after = r.at.Truncate(time.Second), g.Alone(), set.Union(g.Through())
+			r.header.UUID, r.header.Tag, r.header.Number = g.Parts()
 		} else {
 			uuid := fmt.Sprintf("00000000-0000-0000-0000-%012d", e.server)
 			r.id = gtid.MustParse(fmt.Sprintf("%s:%d", uuid, set.Only(uuid).Count()+1))
 			r.logged, r.after = r.at, set.Union(r.id)
+			r.header = binlog.TxHeader{UUID: uuid, Number: r.after.Only(uuid).Count()}
 		}
+		r.logged = r.logged.Add(w.skew.primary)
+		r.header.At = r.logged
 		e.rows = append(e.rows, r)
 		w.note("write", e.ID, len(e.rows), r.after)
 	}
@@ -216,11 +224,18 @@ func (w *world) store(e *era, a *archiver, n int) {
 	w.pass(50 * time.Millisecond)
 	if logged := slices.DeleteFunc(slices.Clone(e.rows[from:a.next]), (*row).unlogged); len(logged) > 0 {
 		log := archive.Log{Name: w.name("log"), Before: e.setAt(from), After: e.setAt(a.next), First: logged[0].logged, Last: logged[len(logged)-1].logged}
-		x.Logs, w.objects[log.Name] = append(x.Logs, log), object{e, e.rows[:a.next], from}
+		if !e.legacy {
+			var times binlog.Times
+			for _, r := range logged {
+				times.Add(r.header)
+			}
+			log.Runs = times.Runs()
+		}
+		x.Logs, w.objects[log.Name] = append(x.Logs, log), object{era: e, rows: e.rows[:a.next], from: from}
 		w.note("log", a.where, log.Name, log.Before, "to", log.After)
 	}
 	if a.next == len(e.rows) && (!w.lossy || w.IntN(2) == 0) {
-		x.Complete, w.objects[a.where] = archive.Complete{Set: e.setAt(a.next), Until: w.now}, object{era: e, rows: e.rows}
+		x.Complete, w.objects[a.where] = archive.Complete{Set: e.setAt(a.next), Until: w.now.Add(w.skew.archiver)}, object{era: e, rows: e.rows}
 		w.note("complete", a.where)
 	}
 	if !w.lossy || w.IntN(2) == 0 {

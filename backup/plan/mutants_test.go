@@ -34,6 +34,19 @@ var mutants = []struct{ name, file, old, new string }{
 	{"other histories need nothing", "retention.go", "b != own && b.seen.Before(since)", "b != own"},
 	{"the record of a load expires", "retention.go", "slices.ContainsFunc(users,", "slices.ContainsFunc(kept,"},
 	{"a former history never expires", "retention.go", "!outlived ||", "true || !outlived ||"},
+	{"clock: a setback is ignored", "restore.go", "req.Until.Time); d != nil", "req.Until.Time); false"},
+	{"clock: it was ahead only briefly", "doubts.go", "d.From = earlier(kept[began-1].To, next.From)", ""},
+	{"clock: it was behind only briefly", "doubts.go", "d.To = t.passes(ended, high)", ""},
+	{"clock: no backup settles a doubt", "doubts.go", "return k.Copied.Before(d.ahead) &&", "return false &&"},
+	{"clock: any backup settles a doubt", "doubts.go", " && within(d.before.Last, k.Set)", ""},
+	{"clock: a backup's date is trusted", "doubts.go", "return archive.Span{To: d.To}", ""},
+	{"clock: the reader's is ignored", "timeline.go", "t.addReading(ownClock, now, seen)", ""},
+	{"clock: a future commit is reached", "walk.go", "w.times.reachOf(log)", "log.Last"},
+	{"clock: a future idle period is reached", "walk.go", " && !Future(earlier(c.Until, l.left), w.times.end)", ""},
+	{"clock: doubts are listed", "ranges.go", "times.certain(from.Backup, s)...", "s"},
+	{"clock: a future backup never expires", "redate.go", "return ahead(k) ||", "return"},
+	{"clock: a backdated backup is old", "redate.go", "Future(older.Stored, k.Stored)", "false"},
+	{"clock: a future log never expires", "redate.go", "out[i].Last = next", "_, _ = i, next"},
 }
 
 // Without -mutants, this only checks that each mutant still applies.
@@ -53,7 +66,11 @@ func TestMutants(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			args := []string{"test", "-overlay", overlay, "-vet=off", "-failfast", "-run", "TestModel$", ".", "-args", fmt.Sprint("-model.runs=", *runMutants)}
+			model := "TestModel$"
+			if strings.HasPrefix(m.name, "clock:") {
+				model = "TestModelOfClocks"
+			}
+			args := []string{"test", "-overlay", overlay, "-vet=off", "-failfast", "-run", model, ".", "-args", fmt.Sprint("-model.runs=", *runMutants)}
 			out, err := exec.CommandContext(t.Context(), "go", args...).CombinedOutput()
 			caught := regexp.MustCompile(`-model\.seed=.*`).Find(out)
 			if caught == nil {

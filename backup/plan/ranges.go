@@ -27,10 +27,11 @@ func (t *tree) ranges(tip *branch) (out Ranges) {
 	var all []archive.Span
 	for _, p := range periods(t.line(tip)) {
 		r := routeOf(p.line)
+		times := r.timeline(t.Now)
 		for _, from := range r.starts() {
-			s := r.span(from)
+			s := r.span(from, times)
 			if s.From, s.To = later(s.From, p.From.Truncate(time.Second).Add(time.Second)), earlier(s.To, p.To); !s.From.After(s.To) {
-				all = append(all, s)
+				all = append(all, times.certain(from.Backup, s)...)
 			}
 		}
 	}
@@ -74,6 +75,8 @@ func RecoveryPoint(c *Contents, id string) (at time.Time, why string) {
 	switch {
 	case err != nil:
 		return time.Time{}, ""
+	case p.Unlogged != nil && Future(p.Backup.Began, c.Now):
+		return earlier(p.Moment, p.Unlogged.From), DescribeLoad(*p.Unlogged)
 	case p.Unlogged != nil:
 		return later(p.Backup.Began, earlier(p.Moment, p.Unlogged.From)), DescribeLoad(*p.Unlogged)
 	}

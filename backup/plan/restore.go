@@ -59,6 +59,10 @@ type Plan struct {
 	Unlogged *archive.Span
 	// Skipped lists the newer backups that are damaged.
 	Skipped []Backup
+	// Later and Misdated are set for a time. Later has all logs from the backup's last transaction on, also those after
+	// the stop. If one lacks its Runs, the caller must read them and ask again. Misdated is for [binlog.Until].
+	Later    []Step
+	Misdated binlog.Misdated
 }
 
 // Step is one log to replay.
@@ -170,12 +174,17 @@ func (t *tree) plan(tip *branch, req Request) (Plan, *coded.Error) {
 		return Plan{}, refusal
 	}
 	r := routeOf(line)
+	times := r.timeline(t.Now)
 	var best *Plan
 	for _, from := range t.allowed(r, &req) {
 		if best != nil && req.toEnd() && r.outdoes(&best.Backup, from.Backup) {
 			continue
 		}
-		w := &walk{start: from, until: req.Until, trusted: req.NamedLogs, have: from.Set, at: from.own}
+		if d := times.doubtAt(from.Backup, req.Until.Time); d != nil {
+			refusal = cmp.Or(refusal, times.refuse(d, from.Backup, req.Until.Time))
+			continue
+		}
+		w := &walk{start: from, times: times, until: req.Until, trusted: req.NamedLogs, have: from.Set, at: from.own}
 		if !req.NoLogs {
 			w = r.follow(*w)
 		}
@@ -245,13 +254,14 @@ func (t *tree) noBackup(r route, req *Request) *coded.Error {
 	tip, named := r[len(r)-1], t.named(req)
 	damaged := slices.IndexFunc(tip.backups, func(k *Backup) bool { return k.Damage != "" && !tooLate(k, req.Until) })
 	const list = "`ha backup list` shows the backups"
+	const byGTID = "; if a backup's date is wrong, give --until a GTID"
 	switch {
 	case named == nil && req.Backup != "":
 		return coded.Refused(coded.CodeNoBackup, "%s is not a complete backup", req.Backup).WithHint(list)
 	case named != nil && named.Damage != "":
 		return coded.Refused(coded.CodeBadBackup, "%s is damaged: %s", named.Where, named.Damage).WithHint(fallbackHint + "; " + list)
 	case named != nil && !req.toEnd() && (tooLate(named, req.Until) || slices.ContainsFunc(r.starts(), func(k start) bool { return k.Backup == named })):
-		return coded.Refused(coded.CodeTooLate, "the backup was taken after the point given by --until: it contains the data as of %s", stamp(named.Copied)).WithHint("use an older backup; " + list)
+		return coded.Refused(coded.CodeTooLate, "the backup was taken after the point given by --until: it contains the data as of %s", stamp(named.Copied)).WithHint("use an older backup; " + list + byGTID)
 	case named != nil:
 		return coded.Refused(coded.CodeBadLog, "the history %s does not continue from %s", tip.ID, named.Where).WithHint("use another backup or history; " + list)
 	case damaged >= 0:
@@ -259,12 +269,15 @@ func (t *tree) noBackup(r route, req *Request) *coded.Error {
 	case req.toEnd() || len(r.starts()) == 0:
 		return coded.Refused(coded.CodeNoBackup, "there is no complete backup of the history %s", tip.ID).WithHint(list)
 	}
-	return coded.Refused(coded.CodeNoBackup, "no backup is early enough for --until").WithHint(list)
+	return coded.Refused(coded.CodeNoBackup, "no backup is early enough for --until").WithHint(list + byGTID)
 }
 
 // judge turns a walk into a plan. flaw is nil if the plan gives exactly the requested data.
 func (r route) judge(w *walk, req *Request) (p Plan, flaw *coded.Error) {
 	p = Plan{Backup: *w.Backup, Stages: w.stages, Stops: w.found, Set: w.have, Moment: w.moment()}
+	if !req.Until.Time.IsZero() {
+		p.Later, p.Misdated = w.times.since(w.Backup), w.until.Misdated
+	}
 	for _, k := range r[w.at].backups {
 		if k.Damage != "" && !k.Began.Before(w.Began) && !tooLate(k, req.Until) {
 			p.Skipped = append(p.Skipped, *k)
@@ -280,7 +293,7 @@ func (r route) judge(w *walk, req *Request) (p Plan, flaw *coded.Error) {
 			return p, NotReached(req.Until, p.Moment)
 		}
 	}
-	if load := r.unlogged(w.start); load != nil && !req.NoLogs && (req.Until.Time.IsZero() || req.Until.Time.After(load.From)) {
+	if load := r.unlogged(w); load != nil && !req.NoLogs && (req.Until.Time.IsZero() || req.Until.Time.After(load.From)) {
 		p.Unlogged = load
 		if last := w.stages[len(w.stages)-1]; req.Until.GTID.IsEmpty() || !w.found || last[len(last)-1].First.After(load.From) {
 			flaw = LacksUnlogged(*load)

@@ -23,13 +23,13 @@ type Expiry struct {
 // Expired returns what the cluster with the history id may delete so that every moment of the last keep stays as
 // restorable as it is, in every history. It lists only what belongs to that cluster, or to one that it has replaced.
 func Expired(c *Contents, id string, now time.Time, keep time.Duration) Expiry {
-	t, since := newTree(c), now.Add(-keep)
+	t, since := newTree(redated(c, now)), now.Add(-keep)
 	e, own := Expiry{Logs: map[string]int{}}, t.find(id)
 	if own == nil || c.Unread != nil || t.newestOf(own.Cluster) != own || t.replaced(own, since) || len(retained(own)) == 0 {
 		return e // the cluster was replaced, or has no backup of its own yet
 	}
 	owned := slices.DeleteFunc(slices.Clone(t.branches), func(b *branch) bool { return !own.Owns(b.Cluster) })
-	needed := t.needed(own, since)
+	needed := t.needed(own, since, now)
 	for i, b := range owned {
 		old := retained(b)
 		outlived := slices.ContainsFunc(owned[i+1:], func(next *branch) bool {
@@ -84,16 +84,17 @@ func retained(b *branch) (out []schedule.Backup) {
 
 // needed returns the backups from before since that some history needs for a moment after it: in each history, the
 // newest of those that lead furthest. If none leads that far, it is the newest, because the archive may only lag.
-func (t *tree) needed(own *branch, since time.Time) map[string]bool {
+func (t *tree) needed(own *branch, since, now time.Time) map[string]bool {
 	needed := map[string]bool{}
 	for _, b := range t.branches {
 		if b != own && b.seen.Before(since) {
 			continue
 		}
 		r := routeOf(t.line(b))
+		times := &timeline{end: now} // a time that is in doubt can still be restored by its GTID
 		best, reach := "", since.Add(-time.Second)
 		for _, from := range r.starts() {
-			switch s := r.span(from); {
+			switch s := r.span(from, times); {
 			case s.From.After(since):
 				if needed[from.Where] = true; best == "" && from.Copied.Equal(since) {
 					best = from.Where

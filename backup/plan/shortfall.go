@@ -25,7 +25,15 @@ func (w *walk) lacks(set gtid.Set, at time.Time) bool {
 }
 
 // moment returns the newest time whose data the walk has.
-func (w *walk) moment() time.Time { return later(w.reach, w.Began) }
+func (w *walk) moment() time.Time { return later(w.reach, w.began()) }
+
+// began returns when the backup began. If that date is in the future, it returns the backup's last known commit.
+func (w *walk) began() time.Time {
+	if Future(w.Began, w.times.now) {
+		return slices.MinFunc([]time.Time{w.newest, w.reach}, time.Time.Compare)
+	}
+	return w.Began
+}
 
 // shortfall returns nil if nothing in the stores is newer than the walk's data.
 func (r route) shortfall(w *walk) *shortfall {

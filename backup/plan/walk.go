@@ -80,6 +80,7 @@ func (r route) legOf(k *Backup, i int) int {
 type walk struct {
 	start
 	until binlog.Until
+	times *timeline
 	// trusted is true if the operator has named the logs, which then need not pass through the backup's GTIDs.
 	trusted bool
 	// dry is true if only the reach matters, and the steps are not collected.
@@ -96,6 +97,7 @@ type walk struct {
 // follow walks from w.start until the stop point is found or the logs end.
 func (r route) follow(w walk) *walk {
 	w.have, w.stages = w.Set, [][]Step{nil}
+	w.until.Misdated = w.times.misdated(w.Backup)
 	for i := w.leg; i < len(r) && !w.found; i++ {
 		l := &r[i]
 		if i > w.leg && l.Cause == history.Restore {
@@ -115,7 +117,7 @@ func (r route) follow(w walk) *walk {
 	}
 	for _, l := range r[:w.at+1] {
 		for _, x := range l.archives {
-			if c := x.Complete; !c.Set.IsEmpty() && w.have.Contains(c.Set) {
+			if c := x.Complete; !c.Set.IsEmpty() && w.have.Contains(c.Set) && !Future(earlier(c.Until, l.left), w.times.end) {
 				w.reach = later(w.reach, earlier(c.Until, l.left))
 			}
 		}
@@ -139,12 +141,12 @@ func (w *walk) advance(l *leg, x *archive.Index, next *int) (moved bool) {
 		}
 		step, after := Step{Archive: x.Where, Log: log}, log.After
 		if l.includes(after) {
-			w.reach = later(w.reach, earlier(log.Last, l.left))
+			w.reach = later(w.reach, earlier(w.times.reachOf(log), l.left))
 		} else {
 			step.Within, after = l.limit, after.Intersect(l.limit)
 		}
 		timed := step.Within.IsEmpty() && !l.restored
-		if timed && w.Set.Contains(after) {
+		if timed && w.Set.Contains(after) && !log.Last.IsZero() && !w.until.Misdated.Has(log.Last) {
 			newest = log.Last
 		}
 		if w.have.Contains(after) {
@@ -161,11 +163,11 @@ func (w *walk) advance(l *leg, x *archive.Index, next *int) (moved bool) {
 }
 
 // unlogged returns the first period after the beginning of a backup in which data bypassed the route's logs, or nil.
-func (r route) unlogged(from start) (first *archive.Span) {
+func (r route) unlogged(from *walk) (first *archive.Span) {
 	for _, l := range r[from.leg:] {
 		for _, x := range l.archives {
 			for i, s := range x.Unlogged {
-				if from.Began.Before(s.To) && (l.left.IsZero() || s.From.Before(l.left)) && (first == nil || s.From.Before(first.From)) {
+				if from.began().Before(s.To) && (l.left.IsZero() || s.From.Before(l.left)) && (first == nil || s.From.Before(first.From)) {
 					first = &x.Unlogged[i]
 				}
 			}
@@ -175,10 +177,10 @@ func (r route) unlogged(from start) (first *archive.Span) {
 }
 
 // span returns the times that a backup and the logs after it can restore. From is after To if there are none.
-func (r route) span(from start) archive.Span {
-	w := r.follow(walk{start: from, dry: true})
+func (r route) span(from start, times *timeline) archive.Span {
+	w := r.follow(walk{start: from, times: times, dry: true})
 	s := archive.Span{From: later(w.Copied, w.newest).Truncate(time.Second).Add(time.Second), To: w.reach}
-	if load := r.unlogged(w.start); load != nil {
+	if load := r.unlogged(w); load != nil {
 		s.To = earlier(s.To, load.From)
 	}
 	return s

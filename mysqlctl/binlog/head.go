@@ -99,14 +99,20 @@ func parseHead(text []byte) (h Head, begun bool, err error) {
 // ReadEnd returns the GTID set at the end of a log and the last commit time, which is zero if the
 // log has no transaction. The log may be written concurrently.
 func ReadEnd(name string) (set gtid.Set, at time.Time, err error) {
+	return new(Times).ReadEnd(name)
+}
+
+// ReadEnd is like the function [ReadEnd], and adds the log's transactions to t.
+func (t *Times) ReadEnd(name string) (set gtid.Set, at time.Time, err error) {
 	f, size, err := openFile(name, os.O_RDONLY)
 	if err != nil {
 		return set, at, err
 	}
 	defer f.Close()
 	r := &binlogReader{file: f, size: size, parser: replication.NewBinlogParser()}
-	r.each = func(t transaction) error {
-		at = t.at
+	r.each = func(tx transaction) error {
+		at = tx.at
+		t.Add(TxHeader{UUID: uuidText(tx.sid), Tag: tx.tag, Number: tx.number, At: tx.at})
 		return nil
 	}
 	if err := r.walk(); err != nil {

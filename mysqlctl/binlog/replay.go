@@ -32,6 +32,8 @@ type Until struct {
 	Time time.Time
 	// Inclusive stops the replay after the transaction GTID instead.
 	Inclusive bool
+	// Misdated has the times that transactions in the restored data may carry although they precede Time.
+	Misdated Misdated
 }
 
 // Transaction returns the GTID as operators write it, or "" if the stop point is not a GTID.
@@ -54,6 +56,9 @@ func (u Until) Limit(logged gtid.Set) time.Time {
 // reached reports whether the replay must stop before t. has is true if the restored data contain t. They are
 // then given the benefit of the doubt if t is logged with the second of u.Time.
 func (u Until) reached(t transaction, has bool) bool {
+	if has && u.Misdated.Has(t.at) {
+		return false
+	}
 	limit := u.Time
 	if t.domain != nil && !has {
 		limit = limit.Truncate(time.Second)

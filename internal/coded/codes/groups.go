@@ -173,7 +173,7 @@ var Groups = []Group{
 		{coded.CodeAppArmor, "AppArmor denies mysqld access to its data directory, or to the sibling directories used for rebuilds.", "`ha doctor --fix` adds the directories to the local profile."},
 		{coded.CodeOption, "ha overrides an option in my.cnf.", "Nothing, if that is acceptable. [configuration.md](../reference/configuration.md#what-ha-sets-in-mysql) explains why."},
 		{coded.CodeLimits, "The open files limit of mysqld is too low.", "Raise `LimitNOFILE`, as `ha.service` does."},
-		{coded.CodeClock, "The host's clock is not synchronised.", "Start chrony or systemd-timesyncd."},
+		{coded.CodeClock, "A host's clock is not synchronised, differs from those of the other members, or has stepped. A restore refuses a time at which the commit times are out of order.", "Start chrony or systemd-timesyncd. For the restore, give `--until` a GTID."},
 		{coded.CodeConfig, "The agent's configuration has a setting that is probably a mistake.", "Correct the line named in the message, then restart the agent."},
 		{coded.CodeUnit, "The agent's systemd unit lacks a setting whose default is harmful.", "Use the unit in `deploy/systemd`, or add the setting."},
 		{coded.CodeNoStepDown, "The `ha-step-down` service is not enabled, so shutting down the primary's host does not trigger a switchover.", "`systemctl enable --now ha-step-down`"},
