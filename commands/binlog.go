@@ -149,7 +149,7 @@ func searchedDir(ctx context.Context, from *backup.Locations, id string) ([]sear
 	}
 	all := from.Read(ctx)
 	if len(all.Archives) == 1 && id == "" {
-		return []search.Source{{Logs: all.Logs(all.Archives[0].Where)}}, nil
+		return []search.Source{{Logs: all.Logs(all.Archives[0].Where), Listed: all.Archives[0].Logs}}, nil
 	}
 	logs, err := searchSources(all, id)
 	if len(all.Archives) == 0 || err == nil && len(logs) == 0 {
@@ -162,10 +162,13 @@ func searchedDir(ctx context.Context, from *backup.Locations, id string) ([]sear
 func searchSources(all *backup.Catalog, id string) (out []search.Source, err error) {
 	steps, err := plan.Searchable(&all.Contents, id)
 	for _, s := range steps {
-		out = append(out, search.Source{Logs: all.Logs(s.Archive), Within: s.Within})
+		out = append(out, search.Source{Logs: all.Logs(s.Archive), Within: s.Within, Listed: all.Listed(s.Archive)})
 	}
 	return out, err
 }
+
+// archivedWithin is the age below which a server is searched even if the archive has a later commit, whose date may be wrong.
+const archivedWithin = time.Hour
 
 // searchArchives searches the archives, and then a server for the transactions that are not archived yet.
 func searchArchives(c *cli.Context, logs []search.Source, f *search.Filter, report func(search.Progress)) (search.Result, error) {
@@ -174,7 +177,8 @@ func searchArchives(c *cli.Context, logs []search.Source, f *search.Filter, repo
 		e := coded.From(err)
 		return result, e.WithHint("%s; a search with --live needs no key", e.Hint)
 	}
-	if err != nil || c.IsSet("binlogs") || c.IsSet("history") || result.End == nil || !f.Until.IsZero() && !result.To.Before(f.Until) {
+	covered := !f.Until.IsZero() && !result.To.Before(f.Until) && time.Since(f.Until) > archivedWithin
+	if err != nil || c.IsSet("binlogs") || c.IsSet("history") || result.End == nil || covered {
 		return result, err
 	}
 	q := f.Query

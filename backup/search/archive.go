@@ -1,7 +1,6 @@
 package search
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -9,9 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"slices"
-	"sort"
-
-	"github.com/klauspost/compress/zstd"
 
 	"ha/backup/archive"
 	"ha/internal/coded"
@@ -24,6 +20,8 @@ type Source struct {
 	archive.Logs
 	// Within, unless it is empty, has the transactions that belong to the searched history.
 	Within gtid.Set
+	// Listed has what an index knows about the logs. A log that it lacks is always read.
+	Listed []archive.Log
 }
 
 // Archives searches archives of one cluster, which must be ordered with the most up-to-date first. It reads
@@ -47,7 +45,7 @@ func (s *archiveSearcher) searchAll(ctx context.Context, all []Source) (Result, 
 		if !logs.Within.IsEmpty() {
 			s.rest, s.result.End = narrowed(s.rest, logs.Within), cmp.Or(s.result.End, &logs.Within)
 		}
-		done, err := s.search(ctx, logs.Logs)
+		done, err := s.search(ctx, logs.Logs, s.skippable(logs.Listed))
 		if err != nil {
 			return Result{}, err
 		}
@@ -66,26 +64,34 @@ type archiveSearcher struct {
 }
 
 // search searches one archive. done means that no other archive needs to be read.
-func (s *archiveSearcher) search(ctx context.Context, logs archive.Logs) (done bool, err error) {
+func (s *archiveSearcher) search(ctx context.Context, logs archive.Logs, skip map[string]archive.Log) (done bool, err error) {
 	names, err := logs.Names(ctx)
 	if err != nil {
 		return false, coded.Failed("list the binary logs in %s: %w", logs, err).WithHint("Search a running server with --live.")
 	}
 	only := s.rest
-	count := s.needed(ctx, logs, names)
-	if count > 0 || only == nil {
+	needed := slices.ContainsFunc(names, func(name string) bool { return skip[name].Name == "" })
+	if needed || only == nil {
 		s.result.Sources = append(s.result.Sources, fmt.Sprint(logs))
 	}
-	if count == len(names) && only == nil {
+	if only == nil {
 		s.result.End = cmp.Or(s.result.End, &gtid.Set{})
 	}
+	nextRead := false
 	var next *gtid.Set // the GTID set at the start of the following file, if it is known
-	for i, name := range slices.Backward(names[:count]) {
+	for i, name := range slices.Backward(names) {
 		if s.full() {
 			return true, nil
 		}
 		s.progress.File, s.progress.Left = name, i
-		file, err := s.scanFile(ctx, logs, name, only)
+		var file scanned
+		log, skipped := skip[name]
+		if skipped {
+			file, err = scanned{binlog.Head{Before: log.Before}, log.After}, nil
+			s.result.cover(log.First)
+		} else {
+			file, err = s.scanFile(ctx, logs, name, only)
+		}
 		switch noKey := coded.Word(err) == coded.CodeBackupKey; {
 		case ctx.Err() != nil, noKey && s.rest == nil:
 			return false, cmp.Or(ctx.Err(), err)
@@ -101,12 +107,12 @@ func (s *archiveSearcher) search(ctx context.Context, logs archive.Logs) (done b
 				s.result.cover(c.Until)
 			}
 		}
-		s.check(fmt.Sprintf("%s/%s", logs, name), file, next, err)
+		if !skipped || nextRead {
+			s.check(fmt.Sprintf("%s/%s", logs, name), file, next, err)
+		}
+		nextRead = !skipped
 		if next = nil; !file.end.IsEmpty() || err == nil {
 			next, s.rest = &file.Before, narrowed(only, file.Before)
-		}
-		if s.beforeSince(file.First) {
-			return true, nil
 		}
 	}
 	return s.result.Limited || s.rest != nil && s.rest.IsEmpty(), nil
@@ -120,18 +126,6 @@ func narrowed(only *gtid.Set, set gtid.Set) *gtid.Set {
 	return &set
 }
 
-// needed returns how many of the files, counted from the oldest, may hold wanted transactions. It reads
-// only the beginnings of a few files.
-func (s *archiveSearcher) needed(ctx context.Context, logs archive.Logs, names []string) int {
-	if s.Until.IsZero() && s.rest == nil {
-		return len(names)
-	}
-	return sort.Search(len(names), func(i int) bool {
-		h, err := archive.Head(ctx, logs, names[i])
-		return err == nil && (s.afterUntil(h.First) || s.rest != nil && h.Before.Contains(*s.rest))
-	})
-}
-
 // check records why a file may lack transactions. next is the GTID set that the file should end with, or nil.
 func (s *archiveSearcher) check(name string, file scanned, next *gtid.Set, err error) {
 	var missing gtid.Set
@@ -139,7 +133,6 @@ func (s *archiveSearcher) check(name string, file scanned, next *gtid.Set, err e
 		missing = next.Beyond(file.end)
 	}
 	switch torn := errors.Is(err, binlog.ErrIncomplete); {
-	case errors.Is(err, errLate):
 	case errors.Is(err, binlog.ErrServerEncrypted):
 		s.damaged(name, fmt.Errorf("%w; search it with --live", err))
 	case torn && !missing.IsEmpty():
@@ -153,27 +146,10 @@ func (s *archiveSearcher) check(name string, file scanned, next *gtid.Set, err e
 	}
 }
 
-// zstdMagic begins a compressed log. The name does not tell, because a log can be compressed after it was listed.
-const zstdMagic = "\x28\xb5\x2f\xfd"
-
-func (s *archiveSearcher) scanFile(ctx context.Context, logs archive.Logs, name string, only *gtid.Set) (scanned, error) {
-	file, err := logs.Open(ctx, name)
-	if err != nil {
-		return scanned{}, err
-	}
-	defer file.Close()
-	in := bufio.NewReader(file)
-	magic, err := in.Peek(len(zstdMagic))
-	if err != nil && !errors.Is(err, io.EOF) {
-		return scanned{}, err
-	}
-	if string(magic) != zstdMagic {
-		return s.scan(ctx, in, only)
-	}
-	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1))
-	if err != nil {
-		return scanned{}, err
-	}
-	defer z.Close()
-	return s.scan(ctx, z, only)
+func (s *archiveSearcher) scanFile(ctx context.Context, logs archive.Logs, name string, only *gtid.Set) (file scanned, err error) {
+	err = archive.ReadPlain(ctx, logs, name, func(in io.Reader) (err error) {
+		file, err = s.scan(ctx, in, only)
+		return err
+	})
+	return file, err
 }

@@ -3,7 +3,6 @@ package search
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -40,8 +39,13 @@ func Live(ctx context.Context, binlogs *mysqlctl.Binlogs, f *Filter, report func
 	if gap := purged.Beyond(f.Searched); !f.Searched.IsEmpty() && !gap.IsEmpty() {
 		s.warn("the transactions %s are neither in the archive nor in the server's binary logs", gap)
 	}
+	oldest := slices.IndexFunc(files, func(file mysqlctl.Binlog) bool { return !s.beforeSince(file.Closed) })
 	for i, file := range slices.Backward(files) {
-		if skip.Contains(end) || s.beforeSince(file.Closed) || s.full() {
+		if oldest < 0 || i < oldest {
+			s.result.cover(file.Closed)
+			break
+		}
+		if skip.Contains(end) || s.full() {
 			break
 		}
 		s.progress.File, s.progress.Left = file.Name, i
@@ -51,7 +55,7 @@ func Live(ctx context.Context, binlogs *mysqlctl.Binlogs, f *Filter, report func
 		}
 		if err := s.scanServer(ctx, binlogs, before.Union(skip), end); ctx.Err() != nil {
 			return Result{}, ctx.Err()
-		} else if err != nil && !errors.Is(err, errLate) {
+		} else if err != nil {
 			s.damaged(file.Name, err)
 		}
 		end = end.Intersect(before)

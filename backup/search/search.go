@@ -13,9 +13,6 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// clockSlack is how far commit times may run backwards in a log, as after a failover to a host with another clock.
-const clockSlack = time.Minute
-
 // Result is the outcome of a search.
 type Result struct {
 	// Transactions holds the newest matches, oldest first.
@@ -32,7 +29,7 @@ type Result struct {
 	// Warnings describes other reasons for which transactions may be missing.
 	Warnings []string `json:"warnings,omitempty"`
 
-	// End is the GTID set at the end of the newest archived log. It is nil if that log is later than Until.
+	// End is the GTID set at the end of the newest archived log. It is nil if no archive was searched.
 	End *gtid.Set `json:"-"`
 }
 
@@ -94,19 +91,11 @@ type scanned struct {
 	end gtid.Set // the GTID set after the last intact transaction
 }
 
-// errLate ends the reading of a log that begins after the period to search.
-var errLate = errors.New("the log is too new")
-
 // scan reads one log. If only is not nil, it ignores transactions outside that set.
 func (s *searcher) scan(ctx context.Context, in io.Reader, only *gtid.Set) (scanned, error) {
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
 	scanner := summary.NewScanner(&meter{ctx, in, s})
 	defer scanner.Close()
 	scanner.Wanted = func(h *binlog.TxHeader) bool {
-		if s.afterUntil(scanner.Head.First) {
-			stop(errLate)
-		}
 		since := s.Since
 		if _, wholeSeconds := h.Domain(); wholeSeconds {
 			since = since.Truncate(time.Second)
@@ -133,24 +122,6 @@ func (s *searcher) scan(ctx context.Context, in io.Reader, only *gtid.Set) (scan
 func (s *searcher) full() bool {
 	s.result.Limited = len(s.result.Transactions) == s.Limit
 	return s.result.Limited
-}
-
-// beforeSince reports whether a log that ends at the given time is too old for the search.
-func (s *searcher) beforeSince(at time.Time) bool {
-	if at.IsZero() || !at.Add(clockSlack).Before(s.Since) {
-		return false
-	}
-	s.result.cover(at)
-	return true
-}
-
-// afterUntil reports whether a log that begins at the given time is too new for the search.
-func (s *searcher) afterUntil(at time.Time) bool {
-	if s.Until.IsZero() || !at.After(s.Until.Add(clockSlack)) {
-		return false
-	}
-	s.result.cover(at)
-	return true
 }
 
 func (s *searcher) damaged(name string, err error) {

@@ -64,7 +64,9 @@ func searchDirs(t *testing.T, q Query, dirs ...string) Result {
 	for _, dir := range dirs {
 		logs, err := archive.All(dir, "")
 		must(t, err)
-		all = append(all, Source{Logs: logs[0]})
+		index, err := new(archive.Indexer).Read(t.Context(), logs[0])
+		must(t, err)
+		all = append(all, Source{Logs: logs[0], Listed: index.Logs})
 	}
 	r, err := Archives(t.Context(), all, filter(t, q), func(Progress) {})
 	must(t, err)
@@ -286,8 +288,10 @@ func (s server) testDamage(t *testing.T) {
 
 	dir, err := archive.All(s.dir, "")
 	must(t, err)
+	index, err := new(archive.Indexer).Read(t.Context(), dir[0])
+	must(t, err)
 	logs := &counted{Logs: dir[0]}
-	_, err = Archives(t.Context(), []Source{{Logs: logs}}, filter(t, Query{Since: time.Now().Add(time.Hour)}), func(Progress) {})
+	_, err = Archives(t.Context(), []Source{{Logs: logs, Listed: index.Logs}}, filter(t, Query{Since: time.Now().Add(time.Hour)}), func(Progress) {})
 	if must(t, err); logs.opened != 1 {
 		t.Errorf("opened %d of %d files that are too old", logs.opened, len(files))
 	}
