@@ -49,6 +49,8 @@ type recoveryPoint struct {
 	listedAt time.Time
 	took     time.Duration
 	toEnd    bool
+	// openEnded is true if the last range reached the recovery point, and was not cut short by a wrong clock.
+	openEnded bool
 
 	stale atomic.Bool // the store has changed since the listing
 	// unreachable is true while the store cannot be written. Even an idle cluster then falls behind.
@@ -57,9 +59,11 @@ type recoveryPoint struct {
 	mu    sync.Mutex
 	point raftfsm.RecoveryPoint
 	began time.Time
-	// level is the last time at which a restore would have had all of the primary's transactions.
+	// level is the last time at which the primary was seen with only transactions that a restore now has.
 	level   time.Time
 	isLevel bool
+	backlog backlog
+	moved   time.Time // when the recovery point last changed
 }
 
 func newRecoveryPoint(cfg *config.Config, from backup.Locations, logs *binlogs.Archiver, log *slog.Logger) *recoveryPoint {
@@ -98,6 +102,8 @@ func (p *recoveryPoint) relist(ctx context.Context, logs archive.Reach) bool {
 			}
 		}
 	}
+	end, _ := plan.RecoveryPoint(&p.listed, p.history.ID)
+	p.openEnded = len(p.ranges) > 0 && !p.ranges[len(p.ranges)-1].To.Before(end)
 	if b := backup.LastTested(backup.Own(c.Stored, p.history.Cluster)); b != nil {
 		p.lastTest = &raftfsm.RestoreTest{Backup: b.Name, At: b.LastTest.At.UTC(), ChecksumsOnly: b.LastTest.ChecksumsOnly}
 	}
@@ -107,6 +113,7 @@ func (p *recoveryPoint) relist(ctx context.Context, logs archive.Reach) bool {
 // contents returns the last listing, with what this node has stored since.
 func (p *recoveryPoint) contents(logs archive.Reach) *plan.Contents {
 	c := p.listed
+	c.Now = time.Now()
 	if logs.ID != "" && logs.ID == p.base.ID {
 		since := archive.Log{Before: p.base.End.Union(logs.Begin), After: logs.End, Last: logs.Last}
 		c.Archives = append(slices.Clip(c.Archives),
@@ -130,12 +137,22 @@ func (p *recoveryPoint) update(ctx context.Context) {
 	at, why := plan.RecoveryPoint(p.contents(logs), p.history.ID)
 	p.toEnd = why == "" && !at.IsZero()
 	asked, level := time.Now(), false
+	var r *raftfsm.Report
 	if p.toEnd && !p.unreachable.Load() && logs.ID != "" && logs.ID == p.base.ID {
-		r := p.primary(ctx)
+		r = p.primary(ctx)
 		level = r != nil && logs.End.Equal(r.Executed)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if r != nil {
+		p.backlog.add(asked, r.Executed)
+	}
+	if stored := p.backlog.remove(logs.End); r != nil && !stored.IsZero() {
+		p.level = stored
+	}
+	if !at.Equal(p.point.Time) {
+		p.moved = asked
+	}
 	p.point.Logs = logs.End
 	if p.point.Time, p.isLevel = at.UTC(), level; level {
 		p.level = asked
@@ -145,7 +162,8 @@ func (p *recoveryPoint) update(ctx context.Context) {
 	if why == "" || justListed { // an older list may lack the backup that the logs follow
 		p.point.NeedsBackup = why
 	}
-	if p.point.Ranges, p.point.LastTest = slices.Clone(p.ranges), p.lastTest; growing && p.toEnd && !justListed {
+	p.point.Ranges, p.point.LastTest = slices.Clone(p.ranges), p.lastTest
+	if growing && p.toEnd && !justListed && p.openEnded && at.After(p.ranges[len(p.ranges)-1].To) {
 		p.point.Ranges[len(p.ranges)-1].To = at.UTC()
 	}
 }
@@ -153,7 +171,7 @@ func (p *recoveryPoint) update(ctx context.Context) {
 // backupAt returns when the cluster's newest listed backup was copied.
 func (p *recoveryPoint) backupAt() (at time.Time) {
 	for _, b := range p.listed.Backups {
-		if b.Cluster == p.history.Cluster && b.Copied.After(at) {
+		if b.Cluster == p.history.Cluster && b.Copied.After(at) && !plan.Future(b.Copied, time.Now()) {
 			at = b.Copied
 		}
 	}
@@ -165,15 +183,18 @@ func (p *recoveryPoint) report() *raftfsm.RecoveryPoint {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	out := p.point
-	since := out.Time
-	switch {
-	case p.isLevel && time.Since(p.level) < pointValid:
-		return &out
-	case since.IsZero():
-		since = p.began
-	case p.level.After(since):
-		since = p.level
+	if !p.isLevel || time.Since(p.level) >= pointValid {
+		out.Behind = max(p.behind().Round(time.Second), time.Second)
 	}
-	out.Behind = max(time.Since(since).Round(time.Second), time.Second)
 	return &out
+}
+
+// behind returns the age of the recovery point. Its date is from another clock, so the result is kept within what
+// this process has timed itself.
+func (p *recoveryPoint) behind() time.Duration {
+	if p.point.Time.IsZero() {
+		return time.Since(p.began)
+	}
+	age := max(time.Since(p.point.Time), time.Since(p.moved), p.backlog.age())
+	return min(age, time.Since(p.level))
 }

@@ -68,3 +68,30 @@ func TestRecoveryPointFollowsTheStore(t *testing.T) {
 		}
 	})
 }
+
+func TestCommitTimesHideNoLag(t *testing.T) {
+	for _, wrongBy := range []time.Duration{2 * time.Hour, 365 * 24 * time.Hour, -2 * time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			logs := archive.Reach{ID: "id", Begin: gtid.MustParse("0-1-1"), End: gtid.MustParse("0-1-5"), Last: time.Now().Add(wrongBy)}
+			primary, taken := raftfsm.Report{Executed: logs.End}, time.Now().Add(-24*time.Hour)
+			c := plan.Contents{
+				Backups: []plan.Backup{{Where: "1", Cluster: "c", Set: logs.Begin, Began: taken, Copied: taken}},
+				Archives: []archive.Index{{Line: history.Line{history.First("c")},
+					Logs: []archive.Log{{Before: logs.Begin, After: logs.End, Last: logs.Last}}}},
+			}
+			p := &recoveryPoint{history: history.First("c"),
+				list:    func(context.Context) *backup.Catalog { return &backup.Catalog{Contents: c} },
+				logs:    func(context.Context) (archive.Reach, error) { return logs, nil },
+				primary: func(context.Context) *raftfsm.Report { return &primary }}
+			p.update(t.Context())
+			primary.Executed = gtid.MustParse("0-1-6")
+			for range 3 {
+				p.update(t.Context())
+				time.Sleep(time.Hour)
+			}
+			if got := p.report(); got.Behind != 3*time.Hour || got.Time.After(time.Now()) {
+				t.Errorf("with a commit time that is wrong by %s: %+v", wrongBy, got)
+			}
+		})
+	}
+}
