@@ -5,6 +5,7 @@ import (
 
 	"ha/agent/backups"
 	"ha/agent/binlogs"
+	"ha/agent/clocks"
 	"ha/agent/commits"
 	"ha/agent/component"
 	"ha/agent/configure"
@@ -97,7 +98,8 @@ func (a *Agent) build(c *node.Config, s raftfsm.State, db database) []component.
 	if db.admin != nil {
 		logs = db.admin.Binlogs
 	}
-	stored := backups.New(env, db.admin, e.secrets.Valid, a.conn.Coordinator.Snapshot)
+	clock := clocks.New(env, a.sys.clock)
+	stored := backups.New(env, db.admin, e.secrets.Valid, a.conn.Coordinator.Snapshot, clock.ForAge)
 	c.AwaitArchived = stored.AwaitArchived
 	addresses := endpoint.NewAddresses(env)
 	if addresses != nil {
@@ -108,8 +110,9 @@ func (a *Agent) build(c *node.Config, s raftfsm.State, db database) []component.
 		c.Stream, c.NoCopy, c.Refill, c.BackingUp = copies.StreamCopy, copies.NoCopy, copies.RefillRows, copies.BackingUp
 	}
 	return configured(
+		clock,
 		stored,
-		binlogs.NewPurger(env, logs, stored.Holders),
+		binlogs.NewPurger(env, logs, stored.Holders, clock.ForAge),
 		binlogs.NewSearch(env, logs),
 		binlogs.NewCopy(env, logs),
 		db.certs,

@@ -12,6 +12,7 @@ import (
 
 	"ha/internal/coded"
 	"ha/internal/fsutil"
+	"ha/internal/schedule"
 	"ha/xtra"
 )
 
@@ -35,8 +36,7 @@ func Delete(ctx context.Context, store Store, keep int, cluster string) ([]Delet
 	if cluster, err = oneCluster(all, cluster); err != nil {
 		return nil, err
 	}
-	// Sort by time, because an operator may have renamed a backup.
-	slices.SortStableFunc(all, func(a, b Stored) int { return b.Began.Compare(a.Began) })
+	sortNewestFirst(all)
 	dir, isDir := store.(Dir)
 	why := map[string]string{}
 	whole := 0
@@ -64,6 +64,28 @@ func Delete(ctx context.Context, store Store, keep int, cluster string) ([]Delet
 		out = append(out, Deleted{b.Name, why[b.Name]})
 	}
 	return out, nil
+}
+
+// sortNewestFirst sorts by time, because an operator may have renamed a backup. Within a history the GTIDs
+// overrule the time, which may be from a wrong clock.
+func sortNewestFirst(all []Stored) {
+	slices.SortStableFunc(all, func(a, b Stored) int { return b.Began.Compare(a.Began) })
+	places := map[string][]int{}
+	for i, b := range all {
+		if id := b.History().ID; id != "" && b.State == xtra.BackupWhole {
+			places[id] = append(places[id], i)
+		}
+	}
+	dated := func(i int) schedule.Backup { return schedule.Backup{Set: all[i].Executed, At: all[i].Began} }
+	for _, own := range places {
+		for n, i := range own {
+			for _, j := range own[n+1:] {
+				if schedule.Earlier(dated(i), dated(j)) {
+					all[i], all[j] = all[j], all[i]
+				}
+			}
+		}
+	}
 }
 
 // ErrWhichCluster means that a store has the backups of several clusters, and none was named.

@@ -29,10 +29,15 @@ type checkpoint struct {
 }
 
 // readCheckpoint returns the checkpoint of an unfinished backup, or nil if the backup cannot be resumed.
-func readCheckpoint(ctx context.Context, store Store, name string) *checkpoint {
+// It is too old only if both now and this host's clock say so.
+func readCheckpoint(ctx context.Context, store Store, name string, now time.Time) *checkpoint {
 	var c checkpoint
 	text, err := objects.Read(ctx, objects.Sub(store.Objects(), name), checkpointFile)
-	if err != nil || json.Unmarshal(text, &c) != nil || time.Since(c.At).Abs() > ResumeWithin || c.Snapshot.Manifest.Packed == nil || c.Sums == nil || c.Sizes == nil {
+	if err != nil || json.Unmarshal(text, &c) != nil || c.Snapshot.Manifest.Packed == nil || c.Sums == nil || c.Sizes == nil {
+		return nil
+	}
+	tooOld := !now.IsZero() && now.Sub(c.At).Abs() > ResumeWithin && time.Since(c.At).Abs() > ResumeWithin
+	if tooOld {
 		return nil
 	}
 	return &c

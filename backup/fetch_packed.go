@@ -68,7 +68,7 @@ func (j *Job) Resume(ctx context.Context) (xtra.Manifest, error) {
 		if b.State != xtra.BackupPartial {
 			continue
 		}
-		c := readCheckpoint(ctx, j.To, b.Name)
+		c := readCheckpoint(ctx, j.To, b.Name, time.Now())
 		if c == nil || c.Snapshot.Manifest.Cluster != j.Cluster || len(j.Request.Recipients) > 0 && !crypt.Recipients(j.Request.Recipients).Same(c.Snapshot.Manifest.Packed.Recipients) {
 			continue
 		}

@@ -24,6 +24,9 @@ type Retention struct {
 
 // Prune returns the names of what it has deleted. Backups go before the logs that they need.
 func (r *Retention) Prune(ctx context.Context, now time.Time) (backups, logs []string, err error) {
+	if now.IsZero() { // see schedule.Clock
+		return nil, nil, nil
+	}
 	c := r.Read(ctx)
 	if c.Unread != nil { // what cannot be read may need any backup
 		return nil, nil, c.Unread

@@ -151,10 +151,10 @@ func (d Dir) Mark(_ context.Context, name string, t RestoreTest) error {
 }
 
 // Tidy removes what interrupted backups left in a directory, unless they can still be resumed.
-func (d Dir) Tidy(ctx context.Context) error {
+func (d Dir) Tidy(ctx context.Context, now time.Time) error {
 	left, err := Leftovers(string(d))
 	for _, name := range left {
-		if readCheckpoint(ctx, d, name) == nil {
+		if readCheckpoint(ctx, d, name, now) == nil {
 			err = errors.Join(err, remove(d.Path(name), os.RemoveAll))
 		}
 	}

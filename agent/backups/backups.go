@@ -22,6 +22,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/config/host"
+	"ha/internal/schedule"
 	"ha/internal/settings"
 	"ha/internal/wire"
 	"ha/mysqlctl"
@@ -35,6 +36,7 @@ type Service struct {
 	admin   *mysqlctl.Server // nil on a witness
 	secrets func() wire.Secrets
 	view    func() (raftfsm.State, raftfsm.View, bool)
+	clock   schedule.Clock
 
 	own, shared atomic.Pointer[job]
 	access      atomic.Pointer[access] // nil without cluster-wide settings
@@ -42,8 +44,9 @@ type Service struct {
 }
 
 // New returns the component. view returns the coordinator's view, and false on other nodes.
-func New(env *component.Env, admin *mysqlctl.Server, secrets func() wire.Secrets, view func() (raftfsm.State, raftfsm.View, bool)) *Service {
-	return &Service{Env: env, admin: admin, secrets: secrets, view: view}
+func New(env *component.Env, admin *mysqlctl.Server, secrets func() wire.Secrets, view func() (raftfsm.State, raftfsm.View, bool),
+	clock schedule.Clock) *Service {
+	return &Service{Env: env, admin: admin, secrets: secrets, view: view, clock: clock}
 }
 
 // Run keeps the jobs in line with the replicated state.

@@ -44,7 +44,7 @@ func (svc *Service) newJob(cfg *config.Config, credentials *s3.Credentials, line
 	if cfg.Backup.S3 == "" {
 		safe.ArchiveDir = cfg.Archive.Dir
 	}
-	schedule := scheduler.Job{Config: cfg, Stores: j.stores, Safe: safe, Shared: j.shared, Ready: j.ready}
+	schedule := scheduler.Job{Config: cfg, Stores: j.stores, Safe: safe, Shared: j.shared, Ready: j.ready, Clock: svc.clock}
 	if svc.admin != nil && (j.shared || cfg.Archive.Dir != "") {
 		target := binlogs.Target{Config: cfg, Work: work, Stored: safe, Ready: j.ready}
 		if j.storeErr == nil && (j.shared || cfg.Backup.S3 != "") {

@@ -6,18 +6,20 @@ import (
 	"ha/agent/binlogs/purge"
 	"ha/agent/component"
 	"ha/internal/coded"
+	"ha/internal/schedule"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
 
 // NewPurger returns the component that purges binary logs, or nil if this node has no mysqld. archives lists
 // the archives that may still need them.
-func NewPurger(env *component.Env, logs *mysqlctl.Binlogs, archives func() []purge.Holder) component.Component {
+func NewPurger(env *component.Env, logs *mysqlctl.Binlogs, archives func() []purge.Holder, clock schedule.Clock) component.Component {
 	if logs == nil {
 		return nil
 	}
 	holders := func() []purge.Holder { return append(holdersOf(env.Cluster.State(), env.ID), archives()...) }
-	return &purger{purge.New(purge.Config{Server: logs, Holders: holders, RecordEvent: env.Cluster.Record, HandsOff: env.InMaintenance, Log: env.Log})}
+	return &purger{purge.New(purge.Config{Server: logs, Holders: holders, Clock: clock,
+		RecordEvent: env.Cluster.Record, HandsOff: env.InMaintenance, Log: env.Log})}
 }
 
 type purger struct{ purge *purge.Purger }

@@ -114,13 +114,13 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 }
 
 // Tidy removes the abandoned uploads of a history's cluster, and of those that it has replaced.
-func (s *Store) Tidy(ctx context.Context, own history.History) error {
+func (s *Store) Tidy(ctx context.Context, own history.History, now time.Time) error {
 	all, err := s.Backups(ctx)
 	if err != nil {
 		return err
 	}
 	for _, b := range all {
-		if b.State == xtra.BackupPartial && own.Owns(b.Owner()) && time.Since(b.At) > backup.AbandonedAfter {
+		if b.State == xtra.BackupPartial && own.Owns(b.Owner()) && now.Sub(b.At) > backup.AbandonedAfter {
 			if err := s.Remove(ctx, b.Name); err != nil {
 				return err
 			}

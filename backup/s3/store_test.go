@@ -93,7 +93,7 @@ func TestStore(t *testing.T) {
 			t.Errorf("the store has %q", got)
 		}
 		must(t, objects.Write(t.Context(), s.Objects(), m.Name+"/data/stray", nil)) // the other uploads may have been canceled
-		must(t, s.Tidy(t.Context(), history.First(cluster)))
+		must(t, s.Tidy(t.Context(), history.First(cluster), time.Now()))
 		if got := states(t, s); got != "partial" {
 			t.Errorf("a copy that may go on is removed: %q", got)
 		}

@@ -19,6 +19,7 @@ import (
 type needs struct {
 	served    map[string]time.Time // time of the last extra backup for each reason
 	badLogs   time.Time            // when a restore test last failed on the logs
+	redated   time.Time            // when a backup was last taken for misdatedReason, which an application can cause at will
 	hadBackup bool
 	others    raftfsm.Problem // which other clusters use the store
 
@@ -32,6 +33,8 @@ type events struct{ unlogged, repaired, badLogs time.Time }
 
 // recheckEvery is how often the stores are listed although nothing has happened.
 const recheckEvery = 5 * time.Minute
+
+const misdatedReason = "commits or backups are dated in the future, so a restore needs a GTID until a new backup is taken"
 
 // find returns the reasons why an extra backup is needed. It ignores listing errors, which the scheduler reports separately.
 func (n *needs) find(ctx context.Context, cfg *Config, store backup.Store) []string {
@@ -51,6 +54,8 @@ func (n *needs) find(ctx context.Context, cfg *Config, store backup.Store) []str
 			reasons = append(reasons, "the cluster's backups have disappeared from "+store.String())
 		} else if _, why := plan.RecoveryPoint(&c.Contents, cfg.history().ID); why != "" && cfg.Archiving != nil {
 			reasons = append(reasons, "point-in-time recovery up to the present is impossible until a new backup is taken")
+		} else if cfg.Archiving != nil && time.Since(n.redated) >= restoreTestPause && plan.Misdated(&c.Contents, cfg.history().ID) != "" {
+			reasons = append(reasons, misdatedReason)
 		}
 	}
 	n.others, n.events, n.checked = foreignBackups(c, from.Running), now, time.Time{}
@@ -80,6 +85,9 @@ func (n *needs) taken(reasons []string) {
 	n.checked, n.served = time.Time{}, map[string]time.Time{}
 	for _, reason := range reasons {
 		n.served[reason] = time.Now()
+		if reason == misdatedReason {
+			n.redated = time.Now()
+		}
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 	"path"
-	"time"
 
 	"ha/backup"
 	"ha/backup/archive"
@@ -16,7 +15,7 @@ func (s *Scheduler) prune(ctx context.Context, in backup.Locations) error {
 		return nil
 	}
 	r := backup.Retention{Locations: in, Keep: s.cfg.Keep, InUse: func(where string) (int, bool) { return s.inUse(ctx, where) }}
-	backups, logs, err := r.Prune(ctx, time.Now())
+	backups, logs, err := r.Prune(ctx, s.cfg.Clock(ctx, s.cfg.Keep))
 	for _, name := range backups {
 		s.cfg.Log.Info("old backup deleted", "name", name)
 	}

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/backup"
+	"ha/backup/plan"
 	"ha/backup/s3"
 	"ha/internal/coded"
 	"ha/internal/crypt"
@@ -43,6 +44,8 @@ type Config struct {
 	Plan   schedule.Plan
 	Keep   time.Duration // retention; 0 deletes nothing
 	Verify time.Duration // interval between restore tests; 0 disables them
+	// Clock gives the time by which anything is deleted for its age. The default is this host's clock.
+	Clock schedule.Clock
 	// Dir is the backup directory. If it is "", backups go to Store only.
 	Dir string
 	// Store, if set, receives copies of the backups and binary logs.
@@ -122,6 +125,9 @@ type Scheduler struct {
 
 // New returns a scheduler without accessing the disk or the store.
 func New(cfg Config) *Scheduler {
+	if cfg.Clock == nil {
+		cfg.Clock = func(context.Context, time.Duration) time.Time { return time.Now() }
+	}
 	s := &Scheduler{cfg: cfg, location: cfg.Store, began: time.Now()}
 	if cfg.Dir != "" {
 		s.location = backup.Dir(cfg.Dir)
@@ -262,7 +268,8 @@ func (s *Scheduler) isLastKnown() bool {
 	return s.lastKnown
 }
 
-// loadLast finds the time of the last backup. If there is none, a backup is due at once.
+// loadLast finds the time of the last backup. If there is none, a backup is due at once. It ignores dates in the
+// future, which would postpone the next backup at every start.
 func (s *Scheduler) loadLast(ctx context.Context) error {
 	all, err := s.location.Backups(ctx)
 	if err != nil {
@@ -270,11 +277,11 @@ func (s *Scheduler) loadLast(ctx context.Context) error {
 	}
 	var last time.Time
 	for _, b := range backup.Own(all, s.cfg.history().Cluster) {
-		if b.At.After(last) {
+		if b.At.After(last) && !plan.Future(b.At, time.Now()) {
 			last = b.At
 		}
 	}
-	if begun := s.cfg.Last(); !last.IsZero() && begun.After(last) {
+	if begun := s.cfg.Last(); !last.IsZero() && begun.After(last) && !plan.Future(begun, time.Now()) {
 		last = begun
 	}
 	s.setLast(last)
@@ -323,7 +330,7 @@ func (s *Scheduler) takeOne(ctx context.Context) error {
 func (s *Scheduler) clean(ctx context.Context) {
 	var err error
 	if s.cfg.Dir != "" {
-		err = backup.Dir(s.cfg.Dir).Tidy(ctx)
+		err = backup.Dir(s.cfg.Dir).Tidy(ctx, s.cfg.Clock(ctx, backup.ResumeWithin))
 	}
 	s.prunes.done(ctx, errors.Join(err, s.prune(ctx, s.cfg.in(s.location))), s.cfg.Log, "old backups or binary logs not deleted")
 }

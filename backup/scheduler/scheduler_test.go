@@ -25,9 +25,10 @@ import (
 type month struct {
 	*testing.T
 	*Scheduler
-	dir  string
-	line history.Line // set by begin unless the test has set it
-	stop func()
+	dir   string
+	line  history.Line // set by begin unless the test has set it
+	stop  func()
+	clock schedule.Clock
 	// mu guards the following fields, which the test reads between calls of pass.
 	mu       sync.Mutex
 	asked    int // number of backup requests
@@ -115,6 +116,23 @@ func TestSchedulerWithBrokenArchive(t *testing.T) {
 	})
 }
 
+func TestOnlyTheAgreedTimeExpiresBackups(t *testing.T) {
+	for name, clock := range map[string]schedule.Clock{
+		"this host is ahead": func(context.Context, time.Duration) time.Time { return time.Now().Add(-3 * schedule.Day) },
+		"nobody answers":     func(context.Context, time.Duration) time.Time { return time.Time{} },
+	} {
+		dir := t.TempDir()
+		synctest.Test(t, func(t *testing.T) {
+			m := &month{T: t, dir: dir, clock: clock}
+			m.begin("@daily", "")
+			m.pass(7*schedule.Day + time.Hour)
+			if all, err := backup.Dir(dir).Backups(t.Context()); err != nil || len(all) != m.asked || m.asked < 8 {
+				t.Errorf("%s: %d of %d backups are left: %v", name, len(all), m.asked, err)
+			}
+		})
+	}
+}
+
 // begin runs the scheduler until the test ends.
 func (m *month) begin(schedules, archive string) {
 	m.Helper()
@@ -125,7 +143,7 @@ func (m *month) begin(schedules, archive string) {
 	if m.line == nil {
 		m.line = history.Line{history.First("c")}
 	}
-	m.Scheduler = New(Config{Plan: plan, Keep: 5 * schedule.Day, Verify: 7 * schedule.Day, Dir: m.dir, Archive: archive,
+	m.Scheduler = New(Config{Plan: plan, Keep: 5 * schedule.Day, Verify: 7 * schedule.Day, Dir: m.dir, Archive: archive, Clock: m.clock,
 		Safe: backup.Locations{Stores: []backup.Store{backup.Dir(m.dir)}, ArchiveDir: archive, Running: m.line},
 		Last: func() time.Time { return time.Time{} }, Took: func(context.Context, time.Time) {}, Take: m.take, Try: m.try,
 		WithLock: func(ctx context.Context, run func(context.Context) error) error { return run(ctx) }, Log: slog.New(slog.DiscardHandler),

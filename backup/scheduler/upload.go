@@ -20,7 +20,7 @@ func (s *Scheduler) copyAll(ctx context.Context) error {
 			return err
 		}
 		uploaded := backup.Own(there, cluster)
-		wanted := notUploaded(backup.Own(here, cluster), uploaded, time.Now(), s.cfg.Keep)
+		wanted := notUploaded(backup.Own(here, cluster), uploaded, s.cfg.Clock(ctx, s.cfg.Keep), s.cfg.Keep)
 		wanted = slices.DeleteFunc(wanted, func(b backup.Stored) bool { // taken before encryption was turned on
 			return len(s.cfg.Recipients) > 0 && (b.Packed == nil || len(b.Packed.Recipients) == 0)
 		})
@@ -42,7 +42,7 @@ func (s *Scheduler) copyAll(ctx context.Context) error {
 	if s.cfg.Dir != "" { // otherwise the bucket is pruned with each backup
 		err = s.prune(ctx, s.cfg.Safe)
 	}
-	return errors.Join(err, store.Tidy(ctx, s.cfg.history()))
+	return errors.Join(err, store.Tidy(ctx, s.cfg.history(), s.cfg.Clock(ctx, backup.AbandonedAfter)))
 }
 
 // notUploaded returns the local backups that still have to be uploaded. It omits those that would expire

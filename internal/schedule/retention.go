@@ -1,10 +1,15 @@
 package schedule
 
 import (
+	"context"
 	"time"
 
 	"ha/mysqlctl/gtid"
 )
+
+// Clock returns the time by which to judge whether something is older than age. It is early if in doubt, and zero if
+// nothing may be deleted for its age.
+type Clock func(ctx context.Context, age time.Duration) time.Time
 
 // Backup describes a completed backup, for deciding whether it has expired.
 type Backup struct {

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/internal/schedule"
 	"ha/internal/size"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
@@ -37,6 +38,7 @@ type Server interface {
 // Config configures a Purger.
 type Config struct {
 	Server      Server
+	Clock       schedule.Clock // the default is this host's clock
 	Holders     func() []Holder
 	RecordEvent func(text string) // adds a cluster event when logs are purged that may still be needed
 	// HandsOff, if set, reports whether the node is under maintenance, in which case nothing is purged.
@@ -56,6 +58,9 @@ type Purger struct {
 // New returns a Purger that has not started.
 func New(cfg Config) *Purger {
 	cfg.Every = cmp.Or(cfg.Every, Every)
+	if cfg.Clock == nil {
+		cfg.Clock = func(context.Context, time.Duration) time.Time { return time.Now() }
+	}
 	return &Purger{cfg: cfg}
 }
 
@@ -104,7 +109,7 @@ func (p *Purger) round(ctx context.Context) error {
 		p.setProblem("", err)
 		return err
 	}
-	f := facts{now: time.Now(), retention: keep, holders: p.cfg.Holders()}
+	f := facts{now: p.cfg.Clock(ctx, keep+grace), retention: keep, holders: p.cfg.Holders()}
 	if f.size, f.free, err = p.cfg.Server.BinlogSpace(); err != nil {
 		return err
 	}
