@@ -31,6 +31,9 @@ const rescuePoll = 200 * time.Millisecond
 // directory when ctx is done or that server is shut down. Neither case is an error.
 func (r *Restore) Rescue(ctx context.Context, progress func(Progress)) (Restored, error) {
 	r.Member = true
+	if r.Work != nil {
+		r.Server.Account.Extra = []string{"ALL ON *.*"} // only the temporary server is started with this account
+	}
 	out, need, err := r.plan(ctx)
 	if err != nil {
 		return out, err
@@ -84,8 +87,8 @@ func (r *Restore) removeServerFiles() {
 	}
 }
 
-// Work uses the temporary server of a rescue. The account can read all its data. next is nil unless the replay has
-// stopped at a GTID.
+// Work uses the temporary server of a rescue. The account can read and change all its data. next is nil unless the
+// replay has stopped at a GTID.
 type Work func(ctx context.Context, m Restored, account mysqlctl.Account, next *Next) error
 
 // Next is the transaction before which the replay has stopped.

@@ -195,7 +195,7 @@ func restoreTables(c *cli.Context, cfg config.Config, r backup.Restore, job *tab
 func reportTables(c *cli.Context, out tablesReport) error {
 	file := c.String("sql")
 	var err error
-	if file != "" {
+	if file != "" && !out.Withheld {
 		if err = createFile(file, out.SQL); err != nil {
 			err = coded.Failed("--sql: %w", err).WithHint("the tables are restored, and the SQL is in the output")
 		}

@@ -40,6 +40,11 @@ corpus: deps deps-mysql deps-mariadb build ## play SIZE=500 of the servers' own 
 		scripts/deps.sh corpus $$flavor && HA_MYSQLD=$$server go run ./lab/corpus -seed $(SEED) -size $(or $(SIZE),500) -tests '$(value TESTS)' $(if $(RESUME),-resume) || status=1; \
 	done; exit $$status
 
+undo: deps deps-mysql deps-mariadb ## undo mistakes in TABLES=2000 random tables; options: SEED, SERVERS="mysql-8.4 mariadb"
+	@status=0; for server in $(foreach s,$(or $(SERVERS),mysql-8.4 mariadb),$(call server_in,$(s))); do \
+		HA_MYSQLD=$$server go test ./backup/tables -count=1 -v -timeout 24h -run '^TestRandomTables$$' -args -undo.seed $(SEED) -undo.seeds $(or $(TABLES),2000) || status=1; \
+	done; exit $$status
+
 ledger: deps deps-mysql deps-mariadb deps-mariadb-11 ## check the router's answers to commits in CRASHES=200 crashes; option: SERVERS="mysql-8.4 mariadb-11.8 mariadb"
 	@status=0; for server in $(foreach s,$(or $(SERVERS),mysql-8.4 mariadb-11.8 mariadb),$(call server_in,$(s))); do \
 		HA_MYSQLD=$$server go test ./lab/e2e -count=1 -v -timeout 24h -run '^TestLedger$$' -args -ledger.crashes $(or $(CRASHES),200) || status=1; \

@@ -80,7 +80,7 @@ type Account struct {
 	User     string
 	Password string
 	// Extra lists additional privileges, such as "ALL ON app.*", that Start grants to the agent's account
-	// WITH GRANT OPTION. Only tests set this field.
+	// WITH GRANT OPTION. It is for temporary servers and tests.
 	Extra []string
 }
 

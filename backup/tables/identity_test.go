@@ -32,7 +32,7 @@ func logOf(statements string, statementFormat bool) (changes []summary.Change) {
 }
 
 // identityCase is a mistake in the household. The SQL must change nothing after the write later, and give the reason.
-// After repair, it must reverse everything.
+// After repair, it must reverse everything. If there is no repair, there must be no SQL.
 type identityCase struct {
 	name, create, mistake, since, later, reason, repair string
 	only                                                string // the argument of --table
@@ -70,11 +70,17 @@ var identityCases = []identityCase{
 }
 
 func (s *server) checkIdentity(schema string, c identityCase) {
-	defer s.mysql("DROP DATABASE " + schema) // MariaDB opens all tables to find foreign keys
+	defer s.drop(schema)
 	use := "USE " + schema + "; "
-	s.mysql("CREATE DATABASE " + schema + "; " + use + household + c.create)
+	s.both("CREATE DATABASE " + schema + "; " + use + household + c.create)
 	original := s.mysql(use + householdRows)
-	r := s.reversed(schema, c.only, reversal{mistake: c.mistake, since: c.since, named: c.only != "", logged: logOf(c.mistake, c.statementFormat)})
+	mistake := reversal{mistake: c.mistake, since: c.since, named: c.only != "", logged: logOf(c.mistake, c.statementFormat)}
+	if c.repair == "" {
+		r, err := s.reverse(schema, c.only, mistake)
+		s.refuses(r, err, c.reason)
+		return
+	}
+	r := s.reversed(schema, c.only, mistake)
 	if strings.Contains(r.Text(), "could not be matched") == c.rowByRow {
 		s.t.Errorf("row by row should be %v:\n%s", c.rowByRow, r.Text())
 	}
@@ -83,16 +89,12 @@ func (s *server) checkIdentity(schema string, c identityCase) {
 		s.t.Errorf("%q is not in the listing:\n%s", c.reason, out)
 	}
 	s.returns(use+householdRows, strings.TrimSpace(before))
-	if c.repair == "" {
-		s.reports(r, c.reason)
-		return
-	}
 	s.returns(use+c.repair+";"+r.SQL+r.SQL+householdRows, strings.TrimSpace(original))
 }
 
 // checkGroupError uses a client that goes on after an error, as the command source does.
 func (s *server) checkGroupError() {
-	s.mysql("CREATE DATABASE failing; USE failing;" + household)
+	s.both("CREATE DATABASE failing; USE failing;" + household)
 	r := s.reversed("failing", "", reversal{mistake: moveAndDelete, logged: logOf(moveAndDelete, false)})
 	before := strings.TrimSpace(s.mysql("USE failing;" + householdRows))
 	s.mysql(strings.Replace(r.SQL, "EXECUTE undo2;", "ROLLBACK;", 1)) // as after a deadlock
@@ -126,7 +128,7 @@ func (s *server) checkRandom(seed uint64) {
 	mistake := some(1, removals...) + some(1+rnd.IntN(3), slices.Concat(writes, removals)...)
 	later := some(rnd.IntN(4), writes...)
 	schema := fmt.Sprint("r", seed)
-	defer s.mysql("DROP DATABASE " + schema)
+	defer s.drop(schema)
 	use := "USE " + schema + ";"
 	s.t.Logf("mistake: %s\nlater: %s", mistake, later)
 
@@ -143,10 +145,15 @@ SELECT c.who, p.who, c.v, c.n FROM c LEFT JOIN p ON p.id = c.p`)) {
 		}
 		return rows
 	}
-	original := after("CREATE DATABASE " + schema + ";" + use + `CREATE TABLE p (id INT PRIMARY KEY, u INT UNIQUE, who INT, v INT);
+	s.both("CREATE DATABASE " + schema + ";" + use + `CREATE TABLE p (id INT PRIMARY KEY, u INT UNIQUE, who INT, v INT);
 CREATE TABLE c (p INT, n INT, who INT, v INT, PRIMARY KEY (` + []string{"p, n", "n"}[seed%2] + "), " + cascading + `);
 INSERT INTO p VALUES (1, 1, 1, 0), (2, 2, 2, 0), (3, 3, 3, 0); INSERT IGNORE INTO c VALUES (1, 1, 11, 0), (1, 2, 12, 0), (2, 1, 13, 0), (2, 3, 14, 0), (3, 4, 15, 0);`)
+	original := after("")
 	r, err := s.reverse(schema, "", reversal{mistake: mistake, logged: logOf(mistake, seed%3 == 0)})
+	if coded.Word(err) == coded.CodeNotReversible && strings.Contains(mistake, "id = id +") { // the values of u block each other
+		s.refuses(r, err, "no row can be reversed")
+		return
+	}
 	if coded.Word(err) == coded.CodeNoTable { // no row changed
 		return
 	} else if err != nil {

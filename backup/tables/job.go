@@ -54,6 +54,7 @@ type Job struct {
 	effects      tablecopy.Effects // what the log and the foreign keys say about the mistake
 	pace         stream.Pace
 	lagChecked   time.Time
+	alterSQL     func(string) string // lets tests put faults into the SQL
 }
 
 // work is one table on its way into the cluster.
@@ -63,6 +64,7 @@ type work struct {
 	result        Table
 	journal       *tablecopy.Journal // nil unless a mistake was applied
 	journalName   tablecopy.Name     // on the primary
+	live          *tablecopy.Table   // nil until it is compared
 }
 
 func includes(all []*work, n tablecopy.Name) bool {
@@ -103,7 +105,8 @@ func (j *Job) checkNames(ctx context.Context, primary *tablecopy.Session, left [
 }
 
 // Run copies the tables from the restored server to the primary, and compares the copies with the live tables.
-// The copies get their names together, once all are verified.
+// The copies get their names together, once all are verified. If there is a mistake, the test of the SQL changes the
+// restored server's tables.
 func (j *Job) Run(ctx context.Context, source *tablecopy.Session) (Result, error) {
 	var result Result
 	if err := j.inspectMistake(ctx, source); err != nil {
@@ -146,7 +149,7 @@ func (j *Job) Run(ctx context.Context, source *tablecopy.Session) (Result, error
 	}
 	if j.Mistake.reversible() {
 		if err := j.loadJournals(ctx, source, primary, stage, all); err != nil {
-			return result, j.abandon(ctx, primary, stage, err, "no table was restored; with --table and a time as --until, tables are copied without reversing a transaction")
+			return result, j.abandon(ctx, primary, stage, err, "no table was restored; "+untestedHint)
 		}
 	}
 	if j.journalsOnly && !slices.ContainsFunc(all, (*work).changed) {
@@ -157,10 +160,16 @@ func (j *Job) Run(ctx context.Context, source *tablecopy.Session) (Result, error
 		return result, j.abandon(ctx, primary, stage, fmt.Errorf("rename the copies: %w", err), "either all copies are complete and have their names, or none exists")
 	}
 	j.compare(ctx, primary, all, &result)
+	if j.alterSQL != nil {
+		result.SQL = j.alterSQL(result.SQL)
+	}
+	if err = j.prove(ctx, source, primary, all, &result); err != nil {
+		err = j.withhold(&result, err)
+	}
 	if ctx.Err() != nil {
 		j.endComparison(ctx, stage)
 	}
-	return result, context.Cause(ctx)
+	return result, cmp.Or(context.Cause(ctx), err)
 }
 
 // endComparison stops an interrupted comparison on the primary.
@@ -209,7 +218,7 @@ func (j *Job) list(ctx context.Context, source *tablecopy.Session, result *Resul
 	const rescue = "read it in a temporary copy: `ha restore --rescue`"
 	for _, it := range items {
 		w := &work{result: Table{Item: it}}
-		if w.Table, err = source.Describe(ctx, it.From); err == nil {
+		if w.Table, err = source.DescribeExactly(ctx, it.From); err == nil {
 			w.schemaOptions, err = source.SchemaOptions(ctx, it.From.Schema)
 		}
 		switch {
@@ -338,5 +347,5 @@ func (j *Job) abandon(ctx context.Context, primary *tablecopy.Session, stage *ta
 			break
 		}
 	}
-	return coded.Failed("%w", cause).WithHint("%s", strings.Join(hint, "; "))
+	return j.failure(cause, strings.Join(hint, "; "))
 }

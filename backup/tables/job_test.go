@@ -23,6 +23,8 @@ type server struct {
 	*mysqltest.Node
 	t    *testing.T
 	lags []time.Duration
+	// temporary stands for the restored server in tests with a mistake.
+	temporary *server
 }
 
 func (s *server) Connect(ctx context.Context) (*tablecopy.Session, error) {
@@ -46,6 +48,7 @@ func (s *server) client(script string, options ...string) ([]byte, error) {
 	}
 	cmd := exec.CommandContext(s.t.Context(), filepath.Join(filepath.Dir(s.Config.Mysqld), program),
 		"--no-defaults", "--default-character-set=utf8mb4", "-uroot", "-NS", s.Config.Socket)
+	cmd.Args = append(cmd.Args, mysqltest.ByFlavor(s.t, "--ssl-mode=DISABLED", "--skip-ssl")) // loading certificates takes long
 	cmd.Args = append(cmd.Args, options...)
 	cmd.Stdin = strings.NewReader(script)
 	return cmd.CombinedOutput()

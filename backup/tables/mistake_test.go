@@ -2,12 +2,15 @@ package tables
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"ha/backup/tables/tablecopy"
 	"ha/internal/coded"
+	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/binlog/summary"
 	"ha/mysqlctl/conn"
@@ -24,24 +27,68 @@ type reversal struct {
 	listed                       string // the keys that the SQL lists
 	report                       string
 	logged                       []summary.Change // by default, an UPDATE statement
+	refused                      string           // the reason why there is no SQL
+	alterSQL                     func(string) string
 }
 
-// reverse runs the job on one server, which serves as the restored server until the comparison.
+// startPair starts a primary and its temporary server, and returns a function that runs a subtest on them.
+func startPair(t *testing.T) func(name string, test func(*server)) {
+	nodes := mysqltest.Start(t, 2, func(c *mysqlctl.Config) { c.Account.Extra = []string{"ALL ON *.*"} })
+	for _, node := range nodes {
+		if err := node.Primary.ConfigureSource(t.Context(), 0); err != nil {
+			t.Fatal(err)
+		}
+		(&server{Node: node, t: t}).mysql("SET GLOBAL read_only = OFF; /*M! DROP DATABASE IF EXISTS sys */") // see drop
+	}
+	return func(name string, test func(*server)) {
+		t.Run(name, func(t *testing.T) { test(&server{Node: nodes[0], t: t, temporary: &server{Node: nodes[1], t: t}}) })
+	}
+}
+
+// both runs a script on the primary and the temporary server, with the same clock.
+func (s *server) both(script string) {
+	s.t.Helper()
+	script = "SET timestamp = " + fmt.Sprintf("%.6f; ", float64(time.Now().UnixMicro())/1e6) + script
+	failures := make(chan error)
+	for _, each := range []*server{s, s.temporary} {
+		go func() {
+			out, err := each.client(script)
+			if err != nil {
+				err = fmt.Errorf("%w: %s", err, out)
+			}
+			failures <- err
+		}()
+	}
+	if err := errors.Join(<-failures, <-failures); err != nil {
+		s.t.Fatalf("%v\n%s", err, script)
+	}
+}
+
+// refuses requires that a job gave no SQL, for a reason.
+func (s *server) refuses(r Result, err error, reason string) {
+	s.t.Helper()
+	if coded.Word(err) != coded.CodeNotReversible || !strings.Contains(err.Error(), reason) || r.SQL != "" || r.Tested {
+		s.t.Errorf("got %v, want a refusal with %q:\n%s%s", err, reason, r.Text(), r.SQL)
+	}
+}
+
+// reverse makes a mistake, and runs the job that undoes it.
 func (s *server) reverse(schema, table string, c reversal) (Result, error) {
 	use := anyTable + "USE " + schema + "; "
-	source, err := tablecopy.Open(s.t.Context(), conn.NewConfig("unix", s.Config.Socket, s.Config.Account.User, s.Config.Account.Password))
+	cfg := s.temporary.Config
+	source, err := tablecopy.Open(s.t.Context(), conn.NewConfig("unix", cfg.Socket, cfg.Account.User, cfg.Account.Password))
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	defer source.Close()
-	job := Job{Cluster: s, Progress: func(step, _ string) {
-		if strings.HasPrefix(step, "comparing") {
+	job := Job{Cluster: s, alterSQL: c.alterSQL, Progress: func(step, _ string) {
+		if strings.HasPrefix(step, "comparing") && c.since != "" {
 			s.mysql(use + c.since)
 			c.since = ""
 		}
 	}, Mistake: &Mistake{
 		summary.Transaction{GTID: "0-1-7", Changes: []summary.Change{{Kind: summary.Update, Schema: schema, Table: table, Uncounted: true}}},
-		func(context.Context) error { s.mysql(use + c.mistake); return nil },
+		func(context.Context) error { s.both(use + c.mistake); return nil },
 	}}
 	if c.logged != nil {
 		job.Mistake.Changes = nil
@@ -52,6 +99,9 @@ func (s *server) reverse(schema, table string, c reversal) (Result, error) {
 	}
 	if c.named {
 		job.Items, _ = Parse([]string{schema + "." + table}, "", "", binlog.Until{})
+	}
+	if !job.Mistake.reversible() { // the job does not apply it
+		s.mysql(use + c.mistake)
 	}
 	return job.Run(s.t.Context(), source)
 }
@@ -86,12 +136,12 @@ INSERT INTO t VALUES (9, NULL), (4, 9), (3, 4), (2, 3), (1, 2), (5, 9)`, mistake
 		query: "SELECT * FROM c ORDER BY 1", want: "7 11,8 2", listed: "(1)(7)"},
 	{name: "a replaced row and an update elsewhere", create: twins + children, mistake: "UPDATE c SET t = 2; DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (3, 0)",
 		logged: []summary.Change{{Kind: summary.Update, Table: "c"}, {Kind: summary.Delete, Table: "t"}, {Kind: summary.Insert, Table: "t"}},
-		since:  "UPDATE t SET a = 9 WHERE id = 3", want: "2 0,3 9", listed: "(7)(1)(3)"},
+		since:  "UPDATE t SET a = 9 WHERE id = 3", refused: "changed 1 row again"},
 	{name: "a replaced row in statement format", create: twins, mistake: "DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (3, 0)",
 		logged: []summary.Change{{Kind: summary.Delete, Table: "t", Uncounted: true}, {Kind: summary.Insert, Table: "t", Uncounted: true}},
-		since:  "UPDATE t SET a = 9 WHERE id = 3", want: "2 0,3 9", listed: "(1)(3)"},
+		since:  "UPDATE t SET a = 9 WHERE id = 3", refused: "changed 1 row again"},
 	{name: "a new column without a default", create: twins, mistake: "DELETE FROM t WHERE id = 1", since: "ALTER TABLE t CHANGE a n INT NOT NULL",
-		want: "2 0", listed: "(1)", report: "no value for n"},
+		refused: "no value for n"},
 	{name: "a batch of an undo script", create: twins + "CREATE TABLE j (ha_row INT, ha_n INT PRIMARY KEY, ha_state INT); INSERT INTO j VALUES (1, 1, 1)",
 		logged:  []summary.Change{{Kind: summary.Update, Table: "t"}, {Kind: summary.Update, Table: "j"}},
 		mistake: "UPDATE t SET a = 1; UPDATE j SET ha_state = 2", want: "1 0,2 0"},
@@ -107,7 +157,7 @@ INSERT INTO t VALUES (2, NULL, 1), (1, 2, 1), (3, NULL, 2)`, mistake: "DELETE FR
 		query: "SELECT * FROM t; SELECT * FROM c ORDER BY 1", want: "1 1 9,2 NULL 2,3 3 3,7 1,8 2,9 3", listed: "(4)"},
 	{name: "shifted keys", create: fourRows, mistake: "UPDATE t SET id = id + 1 ORDER BY id DESC", want: "1 1 1,2 NULL 2,3 3 3,4 4 4"},
 	{name: "shifted keys and a later write", create: fourRows, mistake: "UPDATE t SET id = id + 1 WHERE id > 2 ORDER BY id DESC", since: "DELETE FROM t WHERE id = 4",
-		want: "1 1 1,2 NULL 2,5 4 4", listed: "(3)(5)(4)"},
+		refused: "changed 1 row again"},
 	{name: "keys that cannot be matched", create: twins, mistake: "UPDATE t SET id = id + 10", want: "1 0,2 0", report: "could not be matched"},
 	{name: "such keys and a later write", create: twins, mistake: "UPDATE t SET id = id + 10", meanwhile: "DELETE FROM t WHERE id = 11", want: "12 0", listed: "(1)(2)(11)(12)"},
 	{name: "an inserted row has got a child", create: twins + children, mistake: "UPDATE t SET a = 1; INSERT INTO t VALUES (3, 3), (4, 4)", since: "INSERT INTO c VALUES (9, 3)",
@@ -133,19 +183,12 @@ CREATE TRIGGER more AFTER INSERT ON c FOR EACH ROW UPDATE t SET b = b + 1 WHERE 
 	{name: "such a total in a table of uncertain rows", create: twins + `CREATE TABLE pay (id INT PRIMARY KEY); INSERT INTO pay VALUES (7);
 CREATE TRIGGER less AFTER DELETE ON pay FOR EACH ROW UPDATE t SET a = a - 1 WHERE id = 1;
 CREATE TRIGGER more AFTER INSERT ON pay FOR EACH ROW UPDATE t SET a = a + 1 WHERE id = 1`, mistake: "DELETE FROM t WHERE id = 2; DELETE FROM pay",
-		logged: []summary.Change{{Kind: summary.Delete, Table: "t"}, {Kind: summary.Delete, Table: "pay"}, {Kind: summary.Update, Table: "t"}},
-		want:   "1 -1", listed: "(2)(1)(7)", report: "could repeat or miss a change"},
+		logged:  []summary.Change{{Kind: summary.Delete, Table: "t"}, {Kind: summary.Delete, Table: "pay"}, {Kind: summary.Update, Table: "t"}},
+		refused: "could repeat or miss a change"},
 }
 
 func TestReverse(t *testing.T) {
-	node := mysqltest.Start(t, 1)[0]
-	if err := node.Primary.ConfigureSource(t.Context(), 0); err != nil {
-		t.Fatal(err)
-	}
-	(&server{Node: node, t: t}).mysql("SET GLOBAL read_only = OFF;" + shop)
-	run := func(name string, test func(*server)) {
-		t.Run(name, func(t *testing.T) { test(&server{Node: node, t: t}) })
-	}
+	run := startPair(t)
 	for i, c := range reversals {
 		run(c.name, func(s *server) { s.checkReversal(fmt.Sprint("s", i), c) })
 	}
@@ -156,8 +199,9 @@ func TestReverse(t *testing.T) {
 	for seed := range uint64(randomMistakes) {
 		run(fmt.Sprint("random ", seed), func(s *server) { s.checkRandom(seed) })
 	}
+	run("all types, created", func(s *server) { s.both(shop) })
 	const overwrite = `UPDATE types SET b = 'x', bits = 5, g = POINT(0, 0), f = 1.2345679, d = 0.3, n = 1, ts = NOW(), dt = NOW(), day = NOW(), tm = 1, y = 2000,
-e = '2', s = 'a', u = 1, l = 'x', w = 'x', sj = 'x', m = ' ', bn = 'x', hidden = 1 /*M! , uu = UUID(), i6 = '::1', i4 = '1.1.1.1', z = 'y' */ WHERE id < 3;`
+e = '2', s = 'a', u = 1, l = 'x', w = 'x', sj = 'x', m = ' ', bn = 'x', hidden = 1 /*M! , uu = '123e4567-e89b-12d3-a456-426655440001', i6 = '::1', i4 = '1.1.1.1', z = 'y' */ WHERE id < 3;`
 	for _, c := range []struct{ name, table, mistake string }{
 		{"all types, deleted", "types", "DELETE FROM types"},
 		{"all types, in all updated rows", "types", overwrite},
@@ -210,10 +254,20 @@ func (s *server) reversed(schema, table string, c reversal) Result {
 	return r
 }
 
+// drop removes a test's tables, because MariaDB opens all tables to find foreign keys.
+func (s *server) drop(schema string) {
+	s.both("DROP DATABASE IF EXISTS " + schema + "; DROP DATABASE IF EXISTS ha")
+}
+
 func (s *server) checkReversal(schema string, c reversal) {
-	defer s.mysql("DROP DATABASE " + schema) // MariaDB opens all tables to find foreign keys
+	defer s.drop(schema)
 	use := anyTable + "USE " + schema + "; "
-	s.mysql("CREATE DATABASE " + schema + "; " + use + c.create)
+	s.both("CREATE DATABASE " + schema + "; " + use + c.create)
+	if c.refused != "" {
+		r, err := s.reverse(schema, "t", c)
+		s.refuses(r, err, c.refused)
+		return
+	}
 	r := s.reversed(schema, "t", c)
 	s.reports(r, c.report)
 	for _, writes := range []string{c.meanwhile, c.afterwards} {

@@ -21,6 +21,12 @@ type Result struct {
 	NotReversed []string `json:"not_reversed,omitempty"`
 	// SQL is the script for the mysql client that puts the rows and dropped tables back. It is empty if nothing differs.
 	SQL string `json:"sql"`
+	// Tested is true if this SQL restored the tables on the temporary server.
+	Tested bool `json:"tested"`
+	// Altered lists the tables whose new definitions prevented that. The same steps were tested on the old definitions.
+	Altered []string `json:"altered,omitempty"`
+	// Withheld is true if there is no SQL because it did not pass its test.
+	Withheld bool `json:"withheld,omitempty"`
 }
 
 // Table describes one copy, and how the live table differs from it.
@@ -101,6 +107,7 @@ func (j *Job) compareTable(ctx context.Context, primary *tablecopy.Session, scri
 	case live.Uncopyable() != "":
 		return errors.New("it is a " + live.Uncopyable() + " now")
 	}
+	w.live = live
 	if !j.journalsOnly {
 		d, err := primary.Compare(ctx, w.Table, r.To, live)
 		if err != nil {
@@ -128,11 +135,20 @@ func (r Result) Text() string {
 		} else {
 			fmt.Fprintf(&b, "%s has %s of %s\n", t.To, rows(t.Rows), t.From)
 		}
-		for _, line := range t.lines(r.Reverses != "") {
+		for _, line := range t.lines(r.Reverses != "", r.Withheld) {
 			b.WriteString("  " + line + "\n")
 		}
 	}
-	if r.Reverses != "" {
+	switch {
+	case r.Tested:
+		b.WriteString("the SQL passed its test in the temporary server\n")
+	case len(r.Altered) > 0:
+		b.WriteString("warning: the definition of " + strings.Join(r.Altered, ", ") + " has changed, so this SQL could not be tested; " +
+			"the same steps passed the test with the old definition\n")
+	case r.SQL != "":
+		b.WriteString("the SQL was not tested, because it undoes no particular transaction\n")
+	}
+	if r.Reverses != "" && !r.Withheld {
 		b.WriteString("the SQL reverses only " + r.Reverses + "; to put back all missing rows, use --table with a time as --until\n")
 	}
 	if len(r.NotReversed) > 0 {
@@ -163,7 +179,7 @@ func sampled(n int64, columns, keys []string) string {
 	return text
 }
 
-func (t Table) lines(reversing bool) (lines []string) {
+func (t Table) lines(reversing, withheld bool) (lines []string) {
 	add := func(when bool, text string) {
 		if when {
 			lines = append(lines, text)
@@ -183,7 +199,10 @@ func (t Table) lines(reversing bool) (lines []string) {
 		add(v.Inserted > 0, "the transaction inserted "+rows(v.Inserted))
 		add(v.Undone > 0, "already as before: "+rows(v.Undone))
 		add(true, "changed again since, and skipped: "+sampled(v.Skipped, v.Key, v.SkippedKeys))
-		add(true, "the SQL needs the journal "+v.Journal.String()+", which lists these rows; drop it afterwards")
+		add(!withheld, "the SQL reverses "+rows(v.Reversed))
+		add(!withheld && v.LeftOut > 0, "warning: the SQL also leaves out "+rows(v.LeftOut)+", and lists the reasons when it runs")
+		add(withheld, "the journal "+v.Journal.String()+" lists these rows")
+		add(!withheld, "the SQL needs the journal "+v.Journal.String()+", which lists these rows; drop it afterwards")
 		add(len(v.NoValue) > 0, "warning: the SQL leaves this table alone, because the deleted rows have no value for "+strings.Join(v.NoValue, ", ")+
 			"; give the column a default or its old name and repeat the command, or insert the rows from the journal")
 		add(v.AllOrNothing && v.HeldBack == "", "warning: old and new rows could not be matched with certainty, so the SQL reverses this table and those linked to it "+

@@ -152,6 +152,7 @@ const (
 	CodeNotReceived      = "HA-NOT-RECEIVED"
 	CodeNotRefilled      = "HA-NOT-REFILLED"
 	CodeNotReplicating   = "HA-NOT-REPLICATING"
+	CodeNotReversible    = "HA-NOT-REVERSIBLE"
 	CodeNotSettled       = "HA-NOT-SETTLED"
 	CodeNothingLeft      = "HA-NOTHING-LEFT"
 	CodeNotify           = "HA-NOTIFY"

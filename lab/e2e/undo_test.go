@@ -49,7 +49,9 @@ func TestUndo(t *testing.T) {
 	}
 	undo := func(args ...string) string {
 		file := filepath.Join(t.TempDir(), "undo.sql")
-		ha(append([]string{"undo", "--sql", file}, args...)...)
+		if out := ha(append([]string{"undo", "--sql", file}, args...)...); !strings.Contains(out, "passed its test") {
+			t.Error("the SQL was not tested")
+		}
 		script, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -88,5 +90,13 @@ INSERT INTO items SELECT id FROM orders WHERE id % 10 = 0`)
 	repairs(script, 1)
 
 	repairs(undo(mistake("DROP TABLE items")), 0)
+
+	gtid = mistake("UPDATE orders SET price = -2 WHERE id = 1")
+	correct("UPDATE orders SET price = 97 WHERE id = 1")
+	file := filepath.Join(t.TempDir(), "useless.sql")
+	code, out := e.local("undo", gtid, "--sql", file, "--config", filepath.Join(e.NodeDir("n3"), "ha.toml"))
+	if _, err := os.Stat(file); code != 3 || err == nil || !strings.Contains(out, "no row can be reversed") {
+		t.Errorf("exit %d, file: %v\n%s", code, err, out)
+	}
 	e.healthy()
 }

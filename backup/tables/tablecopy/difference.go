@@ -138,6 +138,12 @@ func (p pair) bytesOf(alias string, c column) string {
 // equal returns the condition that a column has the same value in the rows with the aliases x and y. Strings are
 // compared byte by byte, because a collation may ignore case and trailing spaces.
 func (p pair) equal(c column, x, y string) string {
+	now, _ := p.live.find(c.name)
+	hasSignedZero := (c.kind == "float" || c.kind == "double") && now.fullType == c.fullType
+	if hasSignedZero { // ATAN2 tells 0 from -0
+		a, b := x+"."+quote(c.name), y+"."+quote(c.name)
+		return fmt.Sprintf("(%s <=> %s AND ATAN2(%[1]s, -1) <=> ATAN2(%[2]s, -1))", a, b)
+	}
 	if c.charset != "" || c.isJSON() {
 		return p.bytesOf(x, c) + " <=> " + p.bytesOf(y, c)
 	}
@@ -159,10 +165,18 @@ func (p pair) sameKey(x, y string) string {
 	})
 }
 
+// isNull returns the condition that the column is NULL, as after an outer join without a match.
+func (c column) isNull(alias string) string {
+	if c.kind == "date" || c.kind == "datetime" { // IS NULL also matches the zero date of a NOT NULL column
+		return "CONCAT(" + alias + "." + quote(c.name) + ") IS NULL"
+	}
+	return alias + "." + quote(c.name) + " IS NULL"
+}
+
 // shown returns an expression with a readable value of a key column.
 func (c column) shown(alias string) string {
 	v := alias + "." + quote(c.name)
-	if strings.Contains(c.kind, "binary") || strings.Contains(c.kind, "blob") || c.kind == "bit" {
+	if c.isBinary() || c.kind == "bit" || c.charset == "binary" {
 		return "CONCAT('0x', HEX(" + v + "))"
 	}
 	return v
@@ -184,7 +198,7 @@ func (s *Session) compareByKey(ctx context.Context, p pair, d *Difference) error
 	live := p.live.SQL()
 	join := live + " l ON " + p.sameKey("l", "c")
 	from := " FROM " + p.copied.SQL() + " c LEFT JOIN " + join
-	missing := "l." + quote(p.key[0].name) + " IS NULL"
+	missing := p.key[0].isNull("l")
 	differs := "NOT (" + p.allEqual("l", "c") + ")"
 	changed := "NOT (" + missing + ") AND " + differs
 	err := s.counts(ctx, fmt.Sprintf("SELECT SUM(%s), SUM(%s), (SELECT COUNT(*) FROM %s) - IFNULL(SUM(NOT (%[1]s)), 0)%[4]s", missing, changed, live, from),

@@ -4,6 +4,7 @@
 package tablecopy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -26,7 +27,7 @@ const (
 const journalColumns = "ha_row ENUM('deleted', 'inserted', 'before', 'after') NOT NULL, ha_n BIGINT NOT NULL, " +
 	"ha_state ENUM('pending', 'done', 'skipped', 'orphaned', 'checked') NOT NULL DEFAULT 'pending', ha_rank BIGINT, PRIMARY KEY (ha_row, ha_n)"
 
-// scratchSchema is the only schema in which the agent's account can create tables.
+// scratchSchema has the working tables on the temporary server.
 const scratchSchema = ownschema.Name
 
 // Journal lists the rows that a transaction changed in one table. Create it with [Session.Track].
@@ -42,6 +43,9 @@ type Journal struct {
 	uncertain      bool              // it is not known for each new row which old row it was
 	group          *group            // nil if the entries can be reversed one by one
 	children       map[string]string // in a group, checksums of the rows that refer to the entries, by foreign key
+
+	// These were read from the table itself before the transaction: its judged columns, and its tracked ones.
+	before, trackedBefore fingerprint
 }
 
 // kinds returns the kinds of change that the journal has.
@@ -61,17 +65,18 @@ func (s *Session) OpenScratch(ctx context.Context) error {
 
 // definition declares a plain column that can hold the values of c.
 func (c column) definition() string {
-	if c.collation == "" {
-		return quote(c.name) + " " + c.fullType + " NULL"
+	text := quote(c.name) + " " + cmp.Or(c.exactType, c.fullType)
+	if c.collation != "" || c.hasMembers() {
+		text += " COLLATE " + quote(cmp.Or(c.collation, "binary"))
 	}
-	return quote(c.name) + " " + c.fullType + " COLLATE " + c.collation + " NULL"
+	return text + " NULL"
 }
 
 var encryption = regexp.MustCompile("\n\\) [^\n]*?(ENCRYPTION='[Yy]'|`ENCRYPTED`='?(?i:yes)'?)")
 
-// create returns the statement that creates a table with the given definitions and the tracked columns.
-func (j *Journal) create(n Name, definitions string) string {
-	text := "CREATE TABLE " + n.SQL() + " (" + definitions + ", " + joined(j.columns, ", ", column.definition) + ") ENGINE=InnoDB ROW_FORMAT=DYNAMIC"
+// create returns the statement that creates a table with the given definitions and columns.
+func (j *Journal) create(n Name, definitions string, columns []column) string {
+	text := "CREATE TABLE " + n.SQL() + " (" + definitions + ", " + joined(columns, ", ", column.definition) + ") ENGINE=InnoDB ROW_FORMAT=DYNAMIC"
 	if m := encryption.FindStringSubmatch(j.of.body); m != nil {
 		text += " " + m[1]
 	}
@@ -80,35 +85,44 @@ func (j *Journal) create(n Name, definitions string) string {
 
 // Track saves the rows of t before the transaction. It needs [Session.OpenScratch], and a unique id for its tables.
 func (s *Session) Track(ctx context.Context, t *Table, id string) (*Journal, error) {
-	j := &Journal{of: t, name: Name{scratchSchema, id}, snapshot: Name{scratchSchema, id + "_snapshot"}, columns: t.stored()}
+	j := &Journal{of: t, name: Name{scratchSchema, id}, snapshot: Name{scratchSchema, id + "_snapshot"}, columns: t.tracked()}
 	for _, name := range t.key {
 		c, _ := t.find(name)
-		if j.key = append(j.key, c); c.generated {
-			j.columns = append(j.columns, c)
-		}
+		j.key = append(j.key, c)
+	}
+	judged := t.judged()
+	err := s.hashRows(ctx, t.SQL(), judged, func(row hashedRow) {
+		j.before.add(row, 1)
+		j.trackedBefore.add(row[:len(j.columns)], 1)
+	})
+	if err != nil {
+		return nil, err
 	}
 	own := "ha_n BIGINT AUTO_INCREMENT PRIMARY KEY"
 	if len(j.key) > 0 {
 		own += ", KEY (" + t.keyParts + ")"
 	}
-	list := names(j.columns, "")
-	return j, s.exec(ctx, j.create(j.snapshot, own), j.create(j.name, journalColumns),
+	list := names(judged, "")
+	return j, s.exec(ctx, j.create(j.snapshot, own, judged), j.create(j.name, journalColumns, j.columns),
 		"INSERT INTO "+j.snapshot.SQL()+" ("+list+") SELECT "+list+" FROM "+t.SQL(), "ANALYZE TABLE "+j.snapshot.SQL())
 }
 
 // Record fills the journal after the transaction.
 func (s *Session) Record(ctx context.Context, j *Journal, may Writes) error {
-	if err := s.exec(ctx, append(j.differences(), "DROP TABLE "+j.snapshot.SQL())...); err != nil {
+	if err := s.exec(ctx, j.differences()...); err != nil {
 		return err
 	}
 	err := s.measure(ctx, j)
 	if err == nil {
 		err = s.identifyRows(ctx, j, may)
 	}
+	if err == nil {
+		err = s.checkJournal(ctx, j)
+	}
 	if err != nil || len(j.kinds()) == 0 {
 		return err
 	}
-	j.Table, err = s.Describe(ctx, j.name)
+	j.Table, err = s.DescribeExactly(ctx, j.name)
 	return err
 }
 
@@ -131,7 +145,7 @@ func (j *Journal) differences() []string {
 		return []string{surplus(deletedRow, old, now), surplus(insertedRow, now, old)}
 	}
 	on := " l ON " + p.sameKey("l", "c") + " WHERE "
-	absent := on + "l." + quote(j.key[0].name) + " IS NULL"
+	absent := on + j.key[0].isNull("l")
 	updated := old + " c JOIN " + now + on + "NOT (" + p.allEqual("l", "c") + ")"
 	return []string{
 		enter(deletedRow, "c", names(j.key, "c."), "NULL", old+" c LEFT JOIN "+now+absent),

@@ -24,6 +24,10 @@ type Reversal struct {
 	Skipped     int64    `json:"skipped"`
 	Key         []string `json:"key,omitempty"`
 	SkippedKeys []string `json:"skipped_keys,omitempty"`
+	// Reversed counts the rows that the SQL reversed in its test, and LeftOut those that a constraint or another row holds
+	// back. With Undone and Skipped, they add up to the changed rows.
+	Reversed int64 `json:"reversed"`
+	LeftOut  int64 `json:"left_out"`
 	// AllOrNothing is true if the identity of rows is uncertain here or in a linked table. One transaction reverses them all.
 	AllOrNothing bool `json:"all_or_nothing,omitempty"`
 	// HeldBack is the reason why the SQL does not try to reverse such tables.
@@ -42,8 +46,13 @@ type Reversal struct {
 	settled string   // the statements that record which rows were found undone or skipped
 	added   []column // those that only the live table stores
 
+	undone map[string][]string // the numbers of the entries that Undone counts, by kind
+
 	checksBefore, checksAfter string // of the foreign keys, in a group
 }
+
+// Changed returns the number of rows that the transaction changed.
+func (r *Reversal) Changed() int64 { return r.Deleted + r.Updated + r.Inserted }
 
 // Review compares the live table with a journal that was copied to this server. It locks and changes no rows.
 func (s *Session) Review(ctx context.Context, j *Journal, copied Name, live *Table) (*Reversal, error) {
@@ -56,13 +65,13 @@ func (s *Session) Review(ctx context.Context, j *Journal, copied Name, live *Tab
 	}
 	r := &Reversal{Journal: copied, Deleted: j.count[deletedRow], Updated: j.count[beforeRow], Inserted: j.count[insertedRow],
 		Key: j.of.key, AllOrNothing: j.group != nil, ColumnChanges: columnChanges(j.of, live),
-		Triggers: mapped(live.triggers, func(g trigger) string { return g.name }), pair: p, journal: j}
+		Triggers: mapped(live.triggers, func(g trigger) string { return g.name }), pair: p, journal: j, undone: map[string][]string{}}
 	for _, c := range p.columns {
 		if j.changed[c.name] > 0 {
 			r.changed, r.Columns = append(r.changed, c), append(r.Columns, c.name)
 		}
 		now, _ := live.find(c.name)
-		r.retyped = r.retyped || now.fullType != c.fullType || now.charset != c.charset || c.nullable && !now.nullable
+		r.retyped = r.retyped || now.fullType != c.fullType || now.charset != c.charset || c.nullable && !now.nullable || c.hidesMembers()
 	}
 	for _, c := range live.stored() {
 		if old, ok := j.of.find(c.name); ok && !old.generated {
@@ -115,6 +124,7 @@ func (s *Session) review(ctx context.Context, r *Reversal, kind string) error {
 		numbers[row[1]] = append(numbers[row[1]], row[0])
 		return nil
 	})
+	r.undone[kind] = numbers["done"]
 	var b strings.Builder
 	for _, state := range []string{"done", "skipped"} {
 		for batch := range slices.Chunk(numbers[state], batchRows) {

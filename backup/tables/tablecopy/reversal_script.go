@@ -167,7 +167,7 @@ func (st step) reinsert() string {
 	where := "\n  WHERE " + st.due()
 	if len(st.key) > 0 {
 		text += " LEFT JOIN " + st.byKey() + " ON " + st.sameKey("l", "u")
-		where += " AND l." + quote(st.key[0].name) + " IS NULL"
+		where += " AND " + st.key[0].isNull("l")
 	}
 	if st.unchecked() || len(st.key) == 0 { // otherwise the server checks, and triggers may write to the parents
 		where += st.hasParents()
@@ -226,7 +226,7 @@ func (st step) referencedKeysFree() (joins, free string) {
 		}
 		other := fmt.Sprint("other", i+1)
 		joins += "\n  LEFT JOIN " + st.live.SQL() + " " + other + " ON " + pair{live: st.live, key: columns}.sameKey(other, "u") + " AND NOT (" + st.sameKey(other, "a") + ")"
-		free += " AND " + other + "." + quote(st.key[0].name) + " IS NULL"
+		free += " AND " + st.key[0].isNull(other)
 	}
 	return joins, free
 }
@@ -244,7 +244,8 @@ func (st step) remove() string {
 	for i, k := range st.live.referrers {
 		child := fmt.Sprint("child", i+1)
 		text += "\n  LEFT JOIN " + k.child.SQL() + " " + child + " ON " + k.joins(child, "l")
-		where += " AND " + child + "." + quote(k.columns[0][0]) + " IS NULL"
+		referenced, _ := st.live.find(k.columns[0][1])
+		where += " AND " + column{name: k.columns[0][0], kind: referenced.kind}.isNull(child)
 	}
 	return text + where
 }

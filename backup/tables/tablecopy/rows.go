@@ -26,7 +26,11 @@ const (
 )
 
 // numbered reports whether the column is copied as a number, because its text can be ambiguous.
-func (c column) numbered() bool { return c.kind == "enum" || c.kind == "set" || c.kind == "bit" }
+func (c column) numbered() bool { return c.hasMembers() || c.kind == "bit" }
+
+func (c column) isBinary() bool {
+	return strings.Contains(c.kind, "binary") || strings.Contains(c.kind, "blob")
+}
 
 func (c column) isJSON() bool { return c.kind == "json" }
 
@@ -40,6 +44,14 @@ func (c column) selected() string {
 		return "CAST(" + quote(c.name) + " AS UNSIGNED)"
 	}
 	return quote(c.name)
+}
+
+// verified returns the expression that checks a copied value. The number of a member alone would hide a wrong definition.
+func (c column) verified() string {
+	if c.hasMembers() {
+		return "CONCAT(" + c.selected() + ", ':', CAST(" + quote(c.name) + " AS BINARY))"
+	}
+	return c.selected()
 }
 
 // placeholder returns the expression that writes a value that selected has read.
@@ -163,6 +175,10 @@ func (c *checksum) add(row []any) {
 	c.sum[1] += binary.BigEndian.Uint64(digest[8:])
 }
 
+func (c *checksum) appendTo(buffer []byte) []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(buffer, c.sum[0]), c.sum[1])
+}
+
 // Verify reads t on the source and its copy on this server, and fails if any copied value differs. regenerated is
 // true if a stored generated column has other values in the copy. It calls progress for each row of the copy.
 func (s *Session) Verify(ctx context.Context, source *Session, t *Table, copied Name, progress func()) (regenerated bool, err error) {
@@ -183,12 +199,12 @@ func (s *Session) Verify(ctx context.Context, source *Session, t *Table, copied 
 		if c.isJSON() {
 			return reparsed(quote(c.name))
 		}
-		return c.selected()
+		return c.verified()
 	})
 	if err := source.read(ctx, t.allRows(t.Name), expected, func(row []any) error { add(&want, &wantAll, row); return nil }); err != nil {
 		return false, err
 	}
-	if err := s.read(ctx, t.allRows(copied), joined(columns, ", ", column.selected), func(row []any) error { add(&got, &gotAll, row); progress(); return nil }); err != nil {
+	if err := s.read(ctx, t.allRows(copied), joined(columns, ", ", column.verified), func(row []any) error { add(&got, &gotAll, row); progress(); return nil }); err != nil {
 		return false, err
 	}
 	if got != want {

@@ -1,6 +1,6 @@
 // Package tablecopy has the SQL that copies tables from one server to another, compares a copy with the live table, and
 // writes the statements that put rows back. Start at table.go and rows.go, and at journal.go for the reversal of one
-// transaction. Package tables decides which steps run.
+// transaction. trial.go tests the statements. Package tables decides which steps run.
 package tablecopy
 
 import (
@@ -31,6 +31,7 @@ var optionalSetup = []string{
 
 // Session is one connection to a server. It never reconnects, so all its statements reach the same server.
 type Session struct {
+	config    *mysql.Config
 	db        *sql.DB
 	c         *sql.Conn
 	flavor    flavor.Flavor
@@ -44,7 +45,7 @@ func Open(ctx context.Context, cfg *mysql.Config) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Session{db: sql.OpenDB(connector)}
+	s := &Session{config: cfg, db: sql.OpenDB(connector)}
 	if s.c, err = s.db.Conn(ctx); err != nil {
 		return nil, errors.Join(err, s.db.Close())
 	}

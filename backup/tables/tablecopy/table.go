@@ -73,6 +73,7 @@ type Table struct {
 type column struct {
 	name, kind, fullType, charset string
 	collation, defaultText        string
+	exactType                     string // set by DescribeExactly if fullType may lack characters
 	generated, virtual, nullable  bool
 	required                      bool // an INSERT must give a value
 	stamp                         bool // ON UPDATE CURRENT_TIMESTAMP
@@ -211,11 +212,15 @@ var (
 // readBody separates the constraints from the rest of the definition. A copy cannot have them: their names are
 // unique in a schema, and its foreign keys would block or follow changes of the live tables.
 func (s *Session) readBody(ctx context.Context, t *Table) error {
-	if err := s.exec(ctx, "USE "+quote(t.Schema)); err != nil {
+	// Converting the result would replace the four-byte characters of expressions.
+	if err := s.exec(ctx, "USE "+quote(t.Schema), "SET SESSION character_set_results = binary"); err != nil {
 		return err
 	}
 	rows, err := s.text(ctx, "SHOW CREATE TABLE "+t.SQL())
 	if err != nil {
+		return err
+	}
+	if err := s.exec(ctx, textNames); err != nil {
 		return err
 	}
 	t.body = createHead.ReplaceAllString(rows[0][1], "")

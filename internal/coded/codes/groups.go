@@ -293,6 +293,7 @@ var Groups = []Group{
 		{coded.CodeRecoveryPoint, "If all hosts were lost now, more than five minutes of writes would be lost, no node archives the logs any more, or there is no backup that can be restored up to the present.", "Fix the archive or backup problem that is also reported, or start the archiving node. If `ha backup list` shows no backup that the logs follow, take one."},
 		{coded.CodeBackupUnverified, "A backup failed its restore test on a temporary server.", "If the message says that the backup is damaged, check the disk and remove the backup: a new one is taken immediately. Otherwise follow the advice in the message."},
 		{coded.CodeNoTable, "The table or schema to restore did not exist at that point in time or is not in InnoDB, or the transaction to undo changed no table.", "Check the name, or give an earlier `--until` ([undo.md](../guides/undo.md))."},
+		{coded.CodeNotReversible, "`ha undo` wrote no SQL, because the SQL did not restore the tables exactly in its test, or could reverse no row.", "Remove the cause that the message names, or repair the rows from the new tables ([undo.md](../guides/undo.md#the-sql-is-tested-first))."},
 		{coded.CodeTableExists, "The name for the copy of a table or schema is taken. A restore never overwrites anything.", "Choose another name with `--as`, or drop the earlier copy."},
 		{coded.CodeNoBackup, "No backup can be restored to that point in time.", "`ha backup list` shows the time ranges that can be restored."},
 	}},

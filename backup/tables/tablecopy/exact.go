@@ -1,0 +1,162 @@
+// This file reads the parts of a definition that the server prints with losses. SHOW CREATE TABLE and
+// information_schema convert the members of an ENUM or SET and default values to utf8mb3, and round a FLOAT.
+
+package tablecopy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"ha/internal/sqllex"
+)
+
+// DescribeExactly is [Session.Describe] for a table that will be created again. It creates temporary tables.
+func (s *Session) DescribeExactly(ctx context.Context, n Name) (*Table, error) {
+	t, err := s.Describe(ctx, n)
+	if err != nil || t == nil || t.Engine != "InnoDB" {
+		return t, err
+	}
+	for i := range t.columns {
+		if err := s.correctColumn(ctx, t, &t.columns[i]); err != nil {
+			return nil, fmt.Errorf("read the definition of column %s of %s: %w", quote(t.columns[i].name), n, err)
+		}
+	}
+	return t, nil
+}
+
+// survivesPrinting reports whether a printed string is known to be the stored one.
+func survivesPrinting(text string) bool {
+	return !strings.ContainsFunc(text, func(r rune) bool { return r == '?' || r == '\\' || r < ' ' || r >= utf8.RuneSelf })
+}
+
+func (c column) hasMembers() bool { return c.kind == "enum" || c.kind == "set" }
+
+// hidesMembers reports whether two columns with this printed type can have different members.
+func (c column) hidesMembers() bool { return c.hasMembers() && strings.Contains(c.fullType, "?") }
+
+// printedColumn locates the parts of a column's definition in a table's body.
+type printedColumn struct {
+	members     sqllex.Span // between the parentheses of an ENUM or SET
+	memberCount int
+	literal     sqllex.Span // the default; empty unless it is a string or a number
+}
+
+// locate finds a column in a body, which has one on each line.
+func locate(body string, c column) (printedColumn, error) {
+	var p printedColumn
+	start := strings.Index(body, "\n  "+quote(c.name)+" ")
+	if start < 0 {
+		return p, errors.New("it is not in the output of SHOW CREATE TABLE")
+	}
+	l := sqllex.New([]byte(body[start:]), sqllex.Mode{})
+	l.Next() // the name
+	l.Next() // the type
+	if c.hasMembers() {
+		p.members.Start = start + l.Next().End
+		p.memberCount = 1
+		for t := l.Next(); t.Kind != sqllex.End && !t.Is(")"); t = l.Next() {
+			p.members.End = start + t.End
+			if t.Is(",") {
+				p.memberCount++
+			}
+		}
+	}
+	for depth := 0; ; {
+		switch t := l.Next(); {
+		case t.Kind == sqllex.End, depth == 0 && t.Is(",", ")"):
+			return p, nil
+		case t.Is("("):
+			depth++
+		case t.Is(")"):
+			depth--
+		case depth == 0 && t.Is("DEFAULT"):
+			value := l.Next()
+			from := start + value.Start
+			if body[from] == '\'' {
+				p.literal = sqllex.Span{Start: from, End: start + value.End}
+			} else if strings.Contains("-0123456789", body[from:from+1]) {
+				p.literal = sqllex.Span{Start: from, End: from + strings.IndexAny(body[from:], " ,\n")}
+			}
+			return p, nil
+		}
+	}
+}
+
+// correctColumn replaces doubtful members and defaults with the values that a column derived from c really stores.
+func (s *Session) correctColumn(ctx context.Context, t *Table, c *column) error {
+	isString := c.charset != "" || c.isBinary()
+	if !isString && !c.hasMembers() && c.kind != "float" {
+		return nil
+	}
+	p, err := locate(t.body, *c)
+	if err != nil {
+		return err
+	}
+	members, literal := t.body[p.members.Start:p.members.End], t.body[p.literal.Start:p.literal.End]
+	doubtfulMembers := c.hasMembers() && (!survivesPrinting(members) || c.charset == "" || c.charset == "binary")
+	doubtfulDefault := literal != "" && (doubtfulMembers || !survivesPrinting(literal) || c.kind == "float")
+	if doubtfulDefault { // first, because it follows the members
+		values, err := s.probe(ctx, t, *c, []string{"DEFAULT"})
+		if err != nil {
+			return err
+		}
+		t.body = t.body[:p.literal.Start] + c.exactDefault(values[0]) + t.body[p.literal.End:]
+	}
+	if doubtfulMembers {
+		values, err := s.probe(ctx, t, *c, c.memberNumbers(p.memberCount))
+		if err != nil {
+			return err
+		}
+		members = joined(values, ",", func(hex string) string { return "x'" + hex + "'" })
+		t.body = t.body[:p.members.Start] + members + t.body[p.members.End:]
+		c.exactType = c.kind + "(" + members + ")"
+	}
+	return nil
+}
+
+// exactDefault returns the literal for a value from probe.
+func (c column) exactDefault(value string) string {
+	if c.kind == "float" {
+		return value
+	}
+	return "x'" + value + "'"
+}
+
+// memberNumbers returns the numeric values of the first n members.
+func (c column) memberNumbers(n int) (numbers []string) {
+	for i := range uint64(n) {
+		number := i + 1
+		if c.kind == "set" {
+			number = 1 << i
+		}
+		numbers = append(numbers, fmt.Sprint(number))
+	}
+	return numbers
+}
+
+// probe stores values in a column like c. It returns them in hexadecimal, or with all digits if c is a FLOAT.
+func (s *Session) probe(ctx context.Context, t *Table, c column, values []string) ([]string, error) {
+	table, name := Name{t.Schema, stagePrefix + "probe"}.SQL(), quote(c.name)
+	statements := []string{"CREATE TEMPORARY TABLE " + table + " (ha_probe INT AUTO_INCREMENT PRIMARY KEY) ENGINE=InnoDB" +
+		" COLLATE " + quote(cmp.Or(c.collation, "binary")) + " SELECT " + name + " FROM " + t.SQL() + " LIMIT 0"}
+	for batch := range slices.Chunk(values, batchRows) {
+		statements = append(statements, "INSERT INTO "+table+" ("+name+") VALUES ("+strings.Join(batch, "), (")+")")
+	}
+	if err := s.exec(ctx, statements...); err != nil {
+		return nil, err
+	}
+	exact := "HEX(CAST(" + name + " AS BINARY))"
+	if c.kind == "float" {
+		exact = name + " + 0e0"
+	}
+	stored, err := s.column(ctx, "SELECT "+exact+" FROM "+table+" ORDER BY ha_probe")
+	if err != nil {
+		return nil, err
+	}
+	return stored, s.exec(ctx, "DROP TEMPORARY TABLE "+table)
+}
