@@ -49,6 +49,7 @@ type Job struct {
 	// Progress is called often with the current step, such as "loading shop.orders", and its details.
 	Progress func(step, detail string)
 
+	wholeMistake bool              // the operator named no tables, so a copy alone is not what was asked for
 	journalsOnly bool              // only the rows that the mistake changed are copied
 	triggering   []tablecopy.Name  // the tables whose triggers may have made changes that the log does not show
 	effects      tablecopy.Effects // what the log and the foreign keys say about the mistake
@@ -113,6 +114,7 @@ func (j *Job) Run(ctx context.Context, source *tablecopy.Session) (Result, error
 		return result, err
 	}
 	if len(j.Items) == 0 {
+		j.wholeMistake = true
 		if err := j.findItems(ctx, source); err != nil {
 			return result, err
 		}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"ha/backup/tables/tablecopy"
@@ -20,14 +21,19 @@ func (j *Job) prove(ctx context.Context, source, primary *tablecopy.Session, all
 	if j.Mistake == nil || j.Mistake.reversible() && result.Reverses == "" {
 		return nil
 	}
-	if result.SQL == "" {
+	reversing := result.Reverses != ""
+	putsBack := slices.ContainsFunc(result.Tables, func(t Table) bool { return t.Dropped || t.lostRows(false) })
+	if !reversing && !putsBack && !j.wholeMistake {
+		return nil
+	}
+	if result.SQL == "" || !reversing && !putsBack {
 		return result.checkUseful()
 	}
 	trial := tablecopy.Trial{Temporary: source, Primary: primary, Progress: func(detail string) {
 		j.Progress("testing the SQL in the temporary server", detail)
 	}}
 	for _, w := range all {
-		trial.Subjects = append(trial.Subjects, w.subject(result.Reverses != ""))
+		trial.Subjects = append(trial.Subjects, w.subject(reversing))
 	}
 	if err := trial.Run(ctx, result.SQL); err != nil {
 		return err
@@ -57,10 +63,14 @@ func (w *work) subject(reversing bool) *tablecopy.Subject {
 func (r *Result) checkUseful() error {
 	var reasons []string
 	for _, t := range r.Tables {
-		if t.Dropped || t.Reversal != nil && t.Reversal.Reversed > 0 || r.Reverses == "" && r.SQL != "" {
+		if t.Dropped || t.Reversal != nil && t.Reversal.Reversed > 0 || r.Reverses == "" && t.lostRows(false) {
 			return nil
 		}
-		if reason := t.obstacle(); reason != "" {
+		reason := t.obstacle()
+		if d := t.Difference; r.Reverses == "" && d != nil && (d.Changed > 0 || len(d.Columns) > 0) {
+			reason = "its values or columns differ from the copy, but only missing rows are put back"
+		}
+		if reason != "" {
 			reasons = append(reasons, t.From.String()+": "+reason)
 		}
 	}

@@ -82,6 +82,8 @@ CREATE TRIGGER less AFTER DELETE ON t FOR EACH ROW UPDATE n SET v = v - 1`, quer
 CREATE TABLE t (id INT PRIMARY KEY, ts TIMESTAMP, day DATE AS (DATE(ts)) STORED); INSERT INTO t (id, ts) VALUES (1, '2026-01-02 03:00')`},
 	{name: "all rows were changed again", create: twins, mistake: "UPDATE t SET a = 1", since: "UPDATE t SET a = 2", refused: "2 rows again"},
 	{name: "all rows are as before", create: twins, mistake: "UPDATE t SET a = 1", since: updateAll, want: "1 0,2 0", report: "reverses 0 rows"},
+	{name: "the mistake dropped a column", create: twins, mistake: "ALTER TABLE t DROP a",
+		logged: []summary.Change{{Kind: summary.Alter, Table: "t"}}, refused: "only missing rows"},
 	{name: "the table is gone", create: twins, mistake: deleteAll, since: "DROP TABLE t", refused: "no longer exists"},
 	{name: "a new column", create: twins, mistake: deleteAll, since: "ALTER TABLE t ADD n INT DEFAULT 5",
 		want: "1 0 5,2 0 5", report: "passed its test"},
@@ -104,7 +106,8 @@ func TestProof(t *testing.T) {
 			create: "CREATE TABLE t (id INT PRIMARY KEY, j JSON); INSERT INTO t VALUES (1, JSON_ARRAY(DATE '2020-01-01'))"})
 	})
 	run("a dropped table keeps what the server prints with losses", func(s *server) {
-		s.both("CREATE DATABASE lossy; USE lossy;" + votes + `ALTER TABLE t ADD v VARCHAR(9) DEFAULT 'a👍', ADD f FLOAT DEFAULT 1.2345678,
+		s.both("CREATE DATABASE lossy; USE lossy;" + votes + `ALTER TABLE t ADD v VARCHAR(9) DEFAULT 'a👍',
+ADD f FLOAT /*!80000 DEFAULT 1.2345678 */,
 ADD b BINARY(2) DEFAULT 0xff00, ADD w CHAR(1) CHARSET utf16 DEFAULT '👍', ADD x TEXT DEFAULT ('é👍'),
 ADD g VARCHAR(20) AS (CONCAT(v, '🔥')), ADD CONSTRAINT polite CHECK (v <> '👎');
 CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.v = CONCAT(NEW.v, '🙂')`)

@@ -57,7 +57,11 @@ func newRandomTable(seed uint64, families [][]columnType, collations []string) *
 		}
 	}
 	if storage := pick(rnd, "", "", "STORED", "VIRTUAL"); storage != "" {
-		definitions = append(definitions, "g INT AS (n + (c1 IS NULL)) "+storage)
+		expression := "n + (c1 IS NULL)"
+		if strings.Contains(t.columns[1].sql, "CHAR(") { // MariaDB stores nothing that depends on padding
+			expression = "n + 1"
+		}
+		definitions = append(definitions, "g INT AS ("+expression+") "+storage)
 		shown = append(shown, "g")
 	}
 	if len(key) > 0 {

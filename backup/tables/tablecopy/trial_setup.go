@@ -5,6 +5,7 @@ package tablecopy
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 
 	"ha/mysqlctl/flavor"
@@ -102,6 +103,9 @@ func (t *Trial) liveTriggers(ctx context.Context, sub *Subject) ([]trigger, erro
 	return sub.Old.triggers, nil
 }
 
+// directory matches the options that would put a table of the temporary server among the files of the live server.
+var directory = regexp.MustCompile(` (DATA|INDEX) DIRECTORY ?= ?'/(?:[^'\\]|''|\\.)*'`)
+
 // fetchInput copies the table that the script reads back from the primary, so that the test covers its way there.
 func (t *Trial) fetchInput(ctx context.Context, sub *Subject) error {
 	input := *sub.Old
@@ -115,7 +119,7 @@ func (t *Trial) fetchInput(ctx context.Context, sub *Subject) error {
 	}
 	schema := quote(input.Schema)
 	err := t.Temporary.exec(ctx, "CREATE DATABASE IF NOT EXISTS "+schema+sub.SchemaOptions, "USE "+schema,
-		"DROP TABLE IF EXISTS "+input.SQL(), "CREATE TABLE "+input.SQL()+input.body)
+		"DROP TABLE IF EXISTS "+input.SQL(), "CREATE TABLE "+input.SQL()+directory.ReplaceAllString(input.body, ""))
 	if err != nil {
 		return err
 	}
