@@ -107,12 +107,11 @@ func TestProof(t *testing.T) {
 	})
 	run("a dropped table keeps what the server prints with losses", func(s *server) {
 		s.both("CREATE DATABASE lossy; USE lossy;" + votes + `ALTER TABLE t ADD v VARCHAR(9) DEFAULT 'a👍',
-ADD f FLOAT /*!80000 DEFAULT 1.2345678 */,
 ADD b BINARY(2) DEFAULT 0xff00, ADD w CHAR(1) CHARSET utf16 DEFAULT '👍', ADD x TEXT DEFAULT ('é👍'),
 ADD g VARCHAR(20) AS (CONCAT(v, '🔥')), ADD CONSTRAINT polite CHECK (v <> '👎');
 CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.v = CONCAT(NEW.v, '🙂')`)
 		const probe = `USE lossy; BEGIN; INSERT INTO t (id) VALUES (3); UPDATE IGNORE t SET v = '👎' WHERE id = 1;
-SELECT id, e, s, v, f + 0e0, HEX(b), w, x, g FROM t; ROLLBACK`
+SELECT id, e, s, v, HEX(b), w, x, g FROM t; ROLLBACK`
 		want := strings.TrimSpace(s.mysql(probe))
 		s.mysql(s.reversed("lossy", "t", reversal{mistake: "DROP TABLE t", logged: dropLogged}).SQL)
 		s.returns(probe, want)

@@ -1,5 +1,5 @@
 // This file reads the parts of a definition that the server prints with losses. SHOW CREATE TABLE and
-// information_schema convert the members of an ENUM or SET and default values to utf8mb3, and round a FLOAT.
+// information_schema convert the members of an ENUM or SET and default values to utf8mb3.
 
 package tablecopy
 
@@ -43,7 +43,7 @@ func (c column) hidesMembers() bool { return c.hasMembers() && strings.Contains(
 type printedColumn struct {
 	members     sqllex.Span // between the parentheses of an ENUM or SET
 	memberCount int
-	literal     sqllex.Span // the default; empty unless it is a string or a number
+	literal     sqllex.Span // the default; empty unless it is a string
 }
 
 // locate finds a column in a body, which has one on each line.
@@ -79,8 +79,6 @@ func locate(body string, c column) (printedColumn, error) {
 			from := start + value.Start
 			if body[from] == '\'' {
 				p.literal = sqllex.Span{Start: from, End: start + value.End}
-			} else if strings.Contains("-0123456789", body[from:from+1]) {
-				p.literal = sqllex.Span{Start: from, End: from + strings.IndexAny(body[from:], " ,\n")}
 			}
 			return p, nil
 		}
@@ -90,7 +88,7 @@ func locate(body string, c column) (printedColumn, error) {
 // correctColumn replaces doubtful members and defaults with the values that a column derived from c really stores.
 func (s *Session) correctColumn(ctx context.Context, t *Table, c *column) error {
 	isString := c.charset != "" || c.isBinary()
-	if !isString && !c.hasMembers() && c.kind != "float" {
+	if !isString && !c.hasMembers() {
 		return nil
 	}
 	p, err := locate(t.body, *c)
@@ -99,13 +97,13 @@ func (s *Session) correctColumn(ctx context.Context, t *Table, c *column) error 
 	}
 	members, literal := t.body[p.members.Start:p.members.End], t.body[p.literal.Start:p.literal.End]
 	doubtfulMembers := c.hasMembers() && (!survivesPrinting(members) || c.charset == "" || c.charset == "binary")
-	doubtfulDefault := literal != "" && (doubtfulMembers || !survivesPrinting(literal) || c.kind == "float")
+	doubtfulDefault := literal != "" && (doubtfulMembers || !survivesPrinting(literal))
 	if doubtfulDefault { // first, because it follows the members
 		values, err := s.probe(ctx, t, *c, []string{"DEFAULT"})
 		if err != nil {
 			return err
 		}
-		t.body = t.body[:p.literal.Start] + c.exactDefault(values[0]) + t.body[p.literal.End:]
+		t.body = t.body[:p.literal.Start] + "x'" + values[0] + "'" + t.body[p.literal.End:]
 	}
 	if doubtfulMembers {
 		values, err := s.probe(ctx, t, *c, c.memberNumbers(p.memberCount))
@@ -117,14 +115,6 @@ func (s *Session) correctColumn(ctx context.Context, t *Table, c *column) error 
 		c.exactType = c.kind + "(" + members + ")"
 	}
 	return nil
-}
-
-// exactDefault returns the literal for a value from probe.
-func (c column) exactDefault(value string) string {
-	if c.kind == "float" {
-		return value
-	}
-	return "x'" + value + "'"
 }
 
 // memberNumbers returns the numeric values of the first n members.
@@ -139,7 +129,7 @@ func (c column) memberNumbers(n int) (numbers []string) {
 	return numbers
 }
 
-// probe stores values in a column like c. It returns them in hexadecimal, or with all digits if c is a FLOAT.
+// probe stores values in a column like c. It returns them in hexadecimal.
 func (s *Session) probe(ctx context.Context, t *Table, c column, values []string) ([]string, error) {
 	table, name := Name{t.Schema, stagePrefix + "probe"}.SQL(), quote(c.name)
 	statements := []string{"CREATE TEMPORARY TABLE " + table + " (ha_probe INT AUTO_INCREMENT PRIMARY KEY) ENGINE=InnoDB" +
@@ -151,9 +141,6 @@ func (s *Session) probe(ctx context.Context, t *Table, c column, values []string
 		return nil, err
 	}
 	exact := "HEX(CAST(" + name + " AS BINARY))"
-	if c.kind == "float" {
-		exact = name + " + 0e0"
-	}
 	stored, err := s.column(ctx, "SELECT "+exact+" FROM "+table+" ORDER BY ha_probe")
 	if err != nil {
 		return nil, err

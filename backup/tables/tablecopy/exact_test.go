@@ -10,7 +10,7 @@ func TestLocate(t *testing.T) {
 		count                        int
 	}{
 		{"e", "enum", "'a,)','b''',x'ff'", "'b'''", 3},
-		{"f", "float", "", "-1.5e-3", 0},
+		{"f", "float", "", "", 0},
 		{"n", "char", "", "", 0},
 		{"x", "char", "", "", 0},
 		{"c", "char", "", "", 0},
