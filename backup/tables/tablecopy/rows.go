@@ -58,7 +58,7 @@ func (c column) verified() string {
 func (c column) placeholder() string {
 	switch {
 	case c.numbered():
-		return "CAST(? AS UNSIGNED)"
+		return "CAST(CONVERT(? USING ascii) AS UNSIGNED)" // MySQL can change a bare parameter that needs all 64 bits
 	case c.isJSON(), c.parsed():
 		return "CONVERT(? USING utf8mb4)"
 	}
