@@ -21,7 +21,7 @@ import (
 // fields of all documents. An entry may be removed only if its result was wrong.
 func TestReleasedSurfaceStays(t *testing.T) {
 	today := surface()
-	for _, release := range []string{"d7daf90", "05f16fe", "2eed7a99"} {
+	for _, release := range []string{"d7daf90", "05f16fe", "2eed7a99", "cb30f977"} {
 		text, err := os.ReadFile("../testdata/released/" + release + ".txt")
 		if err != nil {
 			t.Fatal(err)

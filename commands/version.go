@@ -9,7 +9,7 @@ import (
 )
 
 // release is the release number of this source tree. scripts/packages.sh reads this line.
-const release = "0.4.0"
+const release = "0.5.0"
 
 // scripts/build.sh sets commit, and overrides version if VERSION is set.
 var version, commit = release, ""

@@ -24,7 +24,7 @@ import (
 const (
 	levelFirst = 1
 	// LevelCurrent is the highest level that this release supports.
-	LevelCurrent = 4
+	LevelCurrent = 5
 	// levelNoOps is the first level at which no-op transactions are recognized (replication_noop.go).
 	levelNoOps = 2
 	// levelExternal is the first level at which a cluster can replicate from an external source.

@@ -21,12 +21,15 @@ import (
 const (
 	firstRelease  = "d7daf90"
 	secondRelease = "05f16fe"
-	lastRelease   = "2eed7a99"
+	thirdRelease  = "2eed7a99"
+	lastRelease   = "cb30f977"
 )
 
 func TestUpgrade(t *testing.T) { testUpgrade(t, firstRelease) }
 
 func TestUpgradeFromSecondRelease(t *testing.T) { testUpgrade(t, secondRelease) }
+
+func TestUpgradeFromThirdRelease(t *testing.T) { testUpgrade(t, thirdRelease) }
 
 func TestUpgradeFromLastRelease(t *testing.T) { testUpgrade(t, lastRelease) }
 
@@ -34,7 +37,8 @@ func TestUpgradeFromLastRelease(t *testing.T) { testUpgrade(t, lastRelease) }
 // opposite order. Clients are not affected, and new features activate only once all agents have them.
 func testUpgrade(t *testing.T, release string) {
 	mysqltest.Mysqld(t)
-	if release != lastRelease {
+	early := release == firstRelease || release == secondRelease
+	if early {
 		mysqltest.SkipOnMariaDB(t, "the earlier releases do not support it")
 	}
 	old, today := stage.BuildRelease(t, release), filepath.Join(t.TempDir(), "ha")
@@ -49,7 +53,7 @@ func testUpgrade(t *testing.T, release string) {
 	e.client = today
 	first := e.healthy()
 	checkRouters := func() {}
-	if release == lastRelease { // the earlier ones have no router
+	if !early { // those have no router
 		checkRouters = e.keepRouters()
 	}
 	calm := e.calm(2 * time.Second)

@@ -3,47 +3,32 @@ package packages_test
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
-	"ha/lab/manual"
 	"ha/lab/stage"
 )
 
 const (
-	lastRelease = "2eed7a99"
+	lastRelease = "cb30f977"
 	// operatorFiles prints the contents and times of the configuration, and which units are enabled.
 	operatorFiles = `find /etc/ha /etc/mysql /etc/systemd/system ! -type d ! -name ha.toml.example -printf '%p %m %u %T@ %l\n' -type f -exec sha256sum {} \; | sort`
 )
 
-// lastReleaseCluster sets up three hosts with the package and the installation guide of the last release.
+// lastReleaseCluster sets up three hosts with the package of the last release.
 func (s *site) lastReleaseCluster() (all []*host) {
 	tree, packages := stage.ReleaseTree(s, lastRelease), *built+"/0.0.0"
 	if _, err := os.Stat(packages); err != nil {
 		packages = build(s.T, tree, "0.0.0")
 	}
-	page, err := os.ReadFile(filepath.Join(tree, "docs", installPage))
-	must(s.T, err)
-	steps, toml := manual.Text(page).Code(""), manual.Text(page).Code("toml")[0]
-	secret, disable, doctor, start := steps[1], steps[2], steps[3], steps[4]
+	setup := "ha setup"
 	for n := 1; n <= 3; n++ {
 		h := s.add(fmt.Sprint("db", n), n)
 		h.upload(packages)
 		h.says("ha 0.0.0 ", "apt install /root/0.0.0.deb && ha version")
-		if all = append(all, h); n == 1 {
-			h.Exec(secret)
-		} else {
-			all[0].CopyTo("/etc/ha/secret", h.Host)
-		}
-		h.Write("/etc/ha/ha.toml", strings.Replace(toml, "10.0.0.1", h.Addr, 1))
-		// The line for the other product may fail, and so may the check of the clock.
-		out, err := h.Try(disable + doctor)
-		s.Logf("%s: %v\n%s", h.Name, err, out)
-	}
-	for _, h := range all {
-		h.Exec(strings.TrimSpace(start) + " --no-block")
+		h.Exec(setup)
+		all = append(all, h)
+		setup = "ha setup --join " + all[0].Addr + " <<<" + all[0].Exec("cat /etc/ha/secret")
 	}
 	all[0].healthy()
 	return all
@@ -74,8 +59,9 @@ func TestReleaseUpgrade(t *testing.T) {
 		files[h] = h.Exec(operatorFiles)
 		_, servers[h] = h.pids()
 		h.says("the agent was restarted, mysqld was not", "apt install /root/ha_*.deb")
-		if stillWrites(); h != all[2] {
-			h.says("HA-MIXED-RELEASES", "! "+setOption)
+		stillWrites()
+		if h != all[2] {
+			h.Exec("! ha events | grep 'level 5 is in force'")
 		}
 	}
 	for _, h := range all {
@@ -85,7 +71,7 @@ func TestReleaseUpgrade(t *testing.T) {
 			t.Errorf("%s: agent %s then %s, mysqld %s then %s", h.Name, agent, now, servers[h], mysqld)
 		}
 	}
-	all[0].shows("1", "ha events | grep -c 'level 4 is in force'") // the upgrade guide's sign that it is final
+	all[0].shows("1", "ha events | grep -c 'level 5 is in force'") // the upgrade guide's sign that it is final
 	all[0].Exec(setOption)
 	for _, h := range all {
 		h.says("500", "mysql -Ne 'SELECT @@max_connections'")

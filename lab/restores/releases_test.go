@@ -12,7 +12,10 @@ import (
 	"ha/raftfsm"
 )
 
-const lastRelease = "2eed7a99"
+const (
+	thirdRelease = "2eed7a99" // the first for MariaDB, and the last without cluster-wide backup settings
+	lastRelease  = "cb30f977"
+)
 
 // release is an earlier release, and how it stores its backups. It always has directories.
 type release struct {
@@ -52,11 +55,13 @@ func TestBackupsOfEarlierReleases(t *testing.T) {
 	for _, r := range []release{
 		{name: "first", commit: "d7daf90"},
 		{name: "second", commit: "05f16fe", bucket: true},
+		{name: "third", commit: thirdRelease, bucket: true},
+		{name: "third_encrypted", commit: thirdRelease, bucket: true, encrypted: true},
 		{name: "last", commit: lastRelease, bucket: true},
 		{name: "last_encrypted", commit: lastRelease, bucket: true, encrypted: true},
 	} {
 		t.Run(r.name, func(t *testing.T) {
-			if r.commit != lastRelease {
+			if r.commit != thirdRelease && r.commit != lastRelease {
 				mysqltest.SkipOnMariaDB(t, "this release does not support it")
 			}
 			s := newSite(t, "127.0.183")
@@ -81,11 +86,11 @@ func TestBackupsOfEarlierReleases(t *testing.T) {
 	}
 }
 
-// A node of the last release is upgraded, and its backup settings become the cluster's.
+// A node of the third release is upgraded, and its backup settings become the cluster's.
 func TestUpgradeAndAdopt(t *testing.T) {
 	long(t)
 	s := newSite(t, "127.0.184")
-	c, _ := release{commit: lastRelease, bucket: true, encrypted: true}.start(s)
+	c, _ := release{commit: thirdRelease, bucket: true, encrypted: true}.start(s)
 	before := c.moment()
 	c.write()
 	c.box.Binary = s.binary
@@ -93,7 +98,7 @@ func TestUpgradeAndAdopt(t *testing.T) {
 	upgraded := c.moment()
 	s.await("the new level", func() (bool, string) {
 		events := c.first().ha("events", "-n", "30")
-		return strings.Contains(events, fmt.Sprintf("level %d is in force", raftfsm.LevelBackups)), events
+		return strings.Contains(events, fmt.Sprintf("level %d is in force", raftfsm.LevelCurrent)), events
 	})
 	c.write()
 	c.first().ha("backup", "config", "--adopt")
