@@ -64,6 +64,7 @@ type relayScan struct {
 	executed   gtid.Set
 	received   gtidCollector
 	found      Relay
+	digests    *digester    // nil unless digests are wanted
 	sourceFile string       // the source's binary log from which the events come
 	open       *domainStart // the transaction whose end has not been read
 	openAt     Relay        // where that transaction begins
@@ -119,7 +120,14 @@ func (s *relayScan) read(r *binlogReader, e event, name string) error {
 		}
 	}
 	raw, err := r.peek(e)
-	if err != nil || !s.open.endsWith(raw, r.checksums) {
+	if err != nil {
+		return err
+	}
+	last := s.open.endsWith(raw, r.checksums)
+	if s.digests != nil {
+		err = s.digests.add(r, s.open, e, last)
+	}
+	if err != nil || !last {
 		return err
 	}
 	s.received.addThrough(s.open.id)
