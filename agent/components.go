@@ -105,7 +105,7 @@ func (a *Agent) build(c *node.Config, s raftfsm.State, db database) []component.
 	if addresses != nil {
 		c.Lead, c.Leave = addresses.Lead, addresses.Leave
 	}
-	copies := transfer.New(env, s)
+	copies := transfer.New(env, s, logs)
 	if copies != nil {
 		c.Stream, c.NoCopy, c.Refill, c.BackingUp = copies.StreamCopy, copies.NoCopy, copies.RefillRows, copies.BackingUp
 	}

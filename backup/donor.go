@@ -59,6 +59,8 @@ type Donor struct {
 	Busy func() string
 	// Errant, if set, returns those of a copy's transactions after which the cluster's binary logs cannot be replayed.
 	Errant func(executed gtid.Set) gtid.Set
+	// Confirm, if set, fails unless the data of a copy are what its GTIDs say.
+	Confirm func(ctx context.Context, executed gtid.Set) error
 	// MustEncrypt, if set, reports whether the donor must refuse backups that are not encrypted.
 	MustEncrypt func() bool
 	Log         *slog.Logger

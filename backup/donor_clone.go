@@ -30,7 +30,8 @@ func (d *Donor) copyByTool(ctx context.Context, server flavor.Info, progress fun
 			WithHint("install the missing tool on that host, or choose another donor with --from")
 	}
 	at := mysqlctl.CloneProgress{Estimate: d.place().DataSize()}
-	return engine.Source{Server: d.Server, Role: d.Role, Errant: d.Errant, Log: d.Log}.Copy(ctx, e, d.data(), func(done int64, busy bool) {
+	source := engine.Source{Server: d.Server, Role: d.Role, Errant: d.Errant, Confirm: d.Confirm, Log: d.Log}
+	return source.Copy(ctx, e, d.data(), func(done int64, busy bool) {
 		if at.Done = done; busy {
 			at.Work++ // only a change of the value matters
 		}

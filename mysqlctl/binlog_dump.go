@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-mysql-org/go-mysql/client"
 
+	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
@@ -17,6 +18,8 @@ const (
 	dumpServerID = 1<<32 - 2
 	// dumpHeartbeat is how often the server sends a heartbeat on an idle binary log stream.
 	dumpHeartbeat = time.Second
+	// dumpBatch is how long Dump lets transactions collect, so that one check confirms many.
+	dumpBatch = 50 * time.Millisecond
 	// dumpReadTimeout is how long a binary log stream may be silent before it is closed.
 	dumpReadTimeout = 30 * time.Second
 )
@@ -41,12 +44,18 @@ func (s *Binlogs) Dump(ctx context.Context, have gtid.Set, each func(binlog.Even
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel() // closes the connection to mysqld
 	rewrites := s.Rewrites()
+	var confirmed gtid.Set
 	stream, err := s.subscribe(inner, dumpServerID, have)
 	for events := binlog.NewDecoder(); err == nil; {
 		err = stream.Next(func(p binlog.Piece) error {
 			sent, ours, err := events.Read(p)
 			if err != nil || !ours {
 				return err
+			}
+			if sent.Begins != nil {
+				if confirmed, err = s.confirmNext(ctx, confirmed, sent.Begins); err != nil {
+					return err
+				}
 			}
 			if s.Rewrites() != rewrites { // the event may have waited in a buffer, and its GTID may be in use again
 				return errRewritten
@@ -58,6 +67,19 @@ func (s *Binlogs) Dump(ctx context.Context, have gtid.Set, each func(binlog.Even
 		return ctx.Err()
 	}
 	return fmt.Errorf("stream the binary log: %w", err)
+}
+
+// confirmNext extends confirmed to the next transaction of a stream, so that the stream passes nothing on that a MariaDB
+// replica has logged under another GTID than its source.
+func (s *Binlogs) confirmNext(ctx context.Context, confirmed gtid.Set, next *binlog.TxHeader) (gtid.Set, error) {
+	g, inDomain := next.Domain()
+	if !inDomain || confirmed.Has(g.Parts()) || next.UUID == s.conn.lastInfo().UUID {
+		return confirmed, nil
+	}
+	if err := wait.For(ctx, dumpBatch); err != nil {
+		return confirmed, err
+	}
+	return s.Confirm(ctx, g.Through())
 }
 
 // subscribe opens a binary log stream that skips the transactions in the set have, and closes it when ctx ends.

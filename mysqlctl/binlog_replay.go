@@ -101,6 +101,10 @@ func (s *Binlogs) Replay(ctx context.Context, want gtid.Set, stall time.Duration
 	if err := s.conn.exec(ctx, acceptLoggedDDL); err != nil {
 		return fmt.Errorf("replay: %w", err)
 	}
+	check, err := s.newReplayCheck(ctx)
+	if err != nil {
+		return fmt.Errorf("replay: %w", err)
+	}
 	memory := memoryFilter{Binlogs: s}
 	if err := memory.start(ctx); err != nil {
 		return fmt.Errorf("replay: %w", err)
@@ -127,6 +131,9 @@ func (s *Binlogs) Replay(ctx context.Context, want gtid.Set, stall time.Duration
 			break
 		}
 		if failed || st.Replica == nil || st.Replica.SQLState != "Yes" {
+			if err := check.stopped(ctx); err != nil {
+				return fmt.Errorf("replay: %w", err)
+			}
 			if err := memory.resume(ctx); err != nil {
 				return fmt.Errorf("replay: %w; not executed: %s", err, want.Beyond(st.Executed))
 			}
@@ -137,6 +144,9 @@ func (s *Binlogs) Replay(ctx context.Context, want gtid.Set, stall time.Duration
 		}
 	}
 	if err := s.replica.stopApplier(ctx); err != nil {
+		return fmt.Errorf("replay: %w", err)
+	}
+	if err := check.finished(ctx); err != nil {
 		return fmt.Errorf("replay: %w", err)
 	}
 	return s.conn.execUninterrupted(ctx, fl.ResetReplica())

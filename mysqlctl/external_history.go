@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -32,6 +33,7 @@ type GTIDRepair struct {
 	DropsLog bool
 
 	statements []string
+	unapplied  gtid.Set // what is logged beyond the applier's position; a running applier is just committing it
 }
 
 // PlanGTIDRepair compares this server's record of applied transactions with source. source is nil if the server
@@ -59,11 +61,21 @@ func (s *Replica) PlanGTIDRepair(ctx context.Context, source *Foreign) (r GTIDRe
 		return r, err
 	}
 	all, err := completeApplied(own, there)
+	r.unapplied = loggedBeyondPosition(own, s.conn.lastInfo().UUID)
 	incomplete := !own.Logged.Contains(all)
 	r.Needed = r.Needed || incomplete
 	r.DropsLog = (incomplete || !own.Logs) && !own.Logged.IsEmpty()
 	r.statements = fl.RecordApplied(all, incomplete)
 	return r, err
+}
+
+// loggedBeyondPosition returns the GTIDs of its source that the replica with the UUID self has logged but not applied.
+func loggedBeyondPosition(own *flavor.Applied, self string) (set gtid.Set) {
+	for _, at := range own.Latest.Latest() {
+		all := gtid.DomainGTID{Domain: at.Domain, ServerID: at.ServerID, Number: math.MaxUint64}
+		set = set.Union(own.Logged.Intersect(all.Through()).Minus(at.Through()))
+	}
+	return set.Minus(set.Only(self))
 }
 
 // completeApplied returns all transactions that a replica has applied, given those of its source.
@@ -110,6 +122,9 @@ func (s *Replica) RepairGTIDs(ctx context.Context, source *Foreign) error {
 	r, err := s.PlanGTIDRepair(ctx, source)
 	if err != nil {
 		return err
+	}
+	if !r.unapplied.IsEmpty() {
+		return fmt.Errorf("%w: it has logged %s without applying it", ErrOwnTransactions, r.unapplied)
 	}
 	return s.changeChannel(ctx, r.statements...)
 }

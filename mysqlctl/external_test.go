@@ -156,6 +156,12 @@ func TestRepairGTIDs(t *testing.T) {
 		t.Errorf("the replica has\n%swant\n%s", got, want)
 	}
 
+	p.Exec(createInvoices, createNumbers, addNumber)
+	awaitApplied(t, p, r)
+	r.Exec("STOP SLAVE")
+	must(t, p.Insert(ctx, "under a GTID that the replica has used up"))
+	mustBe(t, r.Replica.RepairGTIDs(ctx, f), mysqlctl.ErrOwnTransactions)
+
 	r.Exec("CREATE DATABASE own")
 	if _, err := r.Replica.PlanGTIDRepair(ctx, f); !errors.Is(err, mysqlctl.ErrOwnTransactions) {
 		t.Errorf("after a write on the replica: %v", err)

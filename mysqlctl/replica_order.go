@@ -23,6 +23,12 @@ func (s *Replica) RelaxOrder(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
+	if err := s.applied.Check(ctx); err != nil {
+		return err
+	}
+	if _, mismatched := s.Mismatch(); mismatched {
+		return s.passUsedGTID(ctx, fl)
+	}
 	logged, _, err := fl.LogState(ctx, s.conn.read)
 	if err != nil {
 		return err
@@ -38,6 +44,19 @@ func (s *Replica) RelaxOrder(ctx context.Context) error {
 	return s.conn.exec(ctx, fl.EnforceOrder(false))
 }
 
+// passUsedGTID is RelaxOrder for a replica whose applier has used up the GTID of its next transaction. If the applier has
+// already refused that transaction, it is started again.
+func (s *Replica) passUsedGTID(ctx context.Context, fl flavor.Privileged) error {
+	if err := s.conn.exec(ctx, fl.EnforceOrder(false)); err != nil {
+		return err
+	}
+	a, err := s.applier(ctx)
+	if err != nil || a.Running > 0 || a.Error.Number == 0 {
+		return err
+	}
+	return s.startApplier(ctx)
+}
+
 // EnforceOrder undoes RelaxOrder.
 func (s *Replica) EnforceOrder(ctx context.Context) error {
 	if fl, ok := s.conn.flavor().(flavor.Privileged); ok {
@@ -46,14 +65,25 @@ func (s *Replica) EnforceOrder(ctx context.Context) error {
 	return nil
 }
 
-// refuseRepeats enforces the order before a start after which the applier may meet a transaction that it has logged.
-func (s *Replica) refuseRepeats(ctx context.Context) error {
-	if _, ok := s.conn.flavor().(flavor.Privileged); !ok {
+// orderBeforeStart enforces the order before a start after which the applier may meet a transaction that it has logged.
+// If the log is mismatched, the applier must pass the GTIDs in it instead, because their transactions are still to come.
+func (s *Replica) orderBeforeStart(ctx context.Context) error {
+	fl, ok := s.conn.flavor().(flavor.Privileged)
+	if !ok {
 		return nil
 	}
 	a, err := s.conn.flavor().ApplierStatus(ctx, s.conn.read)
-	if err != nil || !a.ByPosition && a.Error.Number == 0 {
+	if err != nil {
 		return err
+	}
+	if err := s.orderDomainsBeforeStart(ctx, fl, a); err != nil {
+		return err
+	}
+	if _, mismatched := s.Mismatch(); mismatched {
+		return s.conn.exec(ctx, fl.EnforceOrder(false))
+	}
+	if !a.ByPosition && a.Error.Number == 0 {
+		return nil
 	}
 	return s.EnforceOrder(ctx)
 }

@@ -6,7 +6,7 @@ package mysqlctl
 import (
 	"context"
 	"errors"
-	"strings"
+	"slices"
 	"time"
 
 	"ha/internal/wait"
@@ -54,6 +54,9 @@ func (s *Replica) startThread(ctx context.Context, thread flavor.Threads) error 
 	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel); err != nil {
 		return err
 	}
+	if err := s.settlePosition(ctx); err != nil {
+		return err
+	}
 	if thread == flavor.ApplierThread {
 		if err := s.recordOvertaken(ctx); err != nil {
 			return err
@@ -64,7 +67,7 @@ func (s *Replica) startThread(ctx context.Context, thread flavor.Threads) error 
 
 // execStart runs a statement that starts replication threads. Only a relayPolicy may call it.
 func (s *Replica) execStart(ctx context.Context, statement string) error {
-	if err := s.refuseRepeats(ctx); err != nil {
+	if err := s.orderBeforeStart(ctx); err != nil {
 		return err
 	}
 	defer s.relay.discarding()()
@@ -73,12 +76,12 @@ func (s *Replica) execStart(ctx context.Context, statement string) error {
 
 func (s *Replica) resumeByGTID(ctx context.Context) error {
 	fl := s.conn.flavor()
-	statements, err := fl.ResumeByGTID(ctx, s.conn.read)
+	statements, err := s.resumeStatements(ctx)
 	if err != nil {
 		return err
 	}
-	setsPosition := flavor.EffectOf(strings.Join(statements, ";"))&flavor.SetsPosition != 0
-	return s.monitor.skips.resume(fl, s.conn.lastInfo().UUID, setsPosition, func() error { return s.changeChannel(ctx, statements...) })
+	moves := slices.ContainsFunc(statements, setsPosition)
+	return s.monitor.skips.resume(fl, s.conn.lastInfo().UUID, moves, func() error { return s.changeChannel(ctx, statements...) })
 }
 
 // changeChannel runs statements that change or remove the replication channel.

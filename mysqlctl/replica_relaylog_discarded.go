@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"ha/mysqlctl/applied"
 	"ha/mysqlctl/flavor"
 )
 
@@ -51,6 +52,9 @@ func (p discardedRelayLog) protectRelayLog(ctx context.Context, s *Replica, thre
 	case s.cfg.Delay > 0:
 		return s.resumeByGTID(ctx)
 	}
+	if _, mismatched := s.Mismatch(); mismatched {
+		a.Executed = applied.Recorded(a)
+	}
 	relay, err := s.relay.readRelay(a.Executed)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrApplier, err)
@@ -71,7 +75,10 @@ func (discardedRelayLog) finishRelayLog(ctx context.Context, s *Replica) error {
 			return fmt.Errorf("apply the relay log: %w", err)
 		}
 	}
-	return s.StopApplier(ctx)
+	if err := s.StopApplier(ctx); err != nil {
+		return err
+	}
+	return s.settlePosition(ctx)
 }
 
 // resumeApplier ignores the earlier status, because the applier may have been stopped since.

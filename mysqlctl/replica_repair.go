@@ -59,6 +59,9 @@ func (s *Replica) removeChannel(ctx context.Context) error {
 	if err := s.StopApplier(ctx); err != nil {
 		return err
 	}
+	if err := s.settlePosition(ctx); err != nil {
+		return err
+	}
 	if err := s.changeChannel(ctx, s.conn.flavor().ResetReplica()); err != nil {
 		return fmt.Errorf("discard the relay log: %w", err)
 	}

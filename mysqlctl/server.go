@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"ha/mysqlctl/applied"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/flavor/detect"
@@ -61,6 +62,7 @@ func New(cfg Config, log *slog.Logger) *Server {
 	s.Replica = &Replica{
 		cfg: cfg, log: log, relay: s.relay, refills: s.refills, conn: s.Connections, source: s.Primary, monitor: s.Monitor,
 	}
+	s.Replica.applied = applied.New(checkedServer{s.Replica}, cfg.DataDir)
 	s.Binlogs = &Binlogs{
 		cfg: cfg, log: log, proc: s.Process, files: s.Files, conn: s.Connections, monitor: s.Monitor, replica: s.Replica,
 	}
@@ -165,6 +167,7 @@ type Replica struct {
 	conn    *Connections
 	source  *Primary
 	monitor *Monitor
+	applied *applied.Checker
 
 	handshake handshakeGuard
 }

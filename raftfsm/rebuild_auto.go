@@ -27,14 +27,15 @@ func (d rebuildPlanner) rebuildIfBroken(n *NodeView, m Member) bool {
 	return d.autoRebuild(m, Rebuild{Broken: true, Why: fmt.Sprintf("its applier has been stopped for %s by this error: %s", limit, c.SQLError)})
 }
 
-// rebuildIfDamaged rebuilds a member whose rows differ from the primary's after crash recovery. Other differences are
-// left to an operator, because the replica's rows may be the right ones. It reports whether a rebuild is about to start.
+// rebuildIfDamaged rebuilds a member whose rows differ from the primary's through crash recovery or its own applier.
+// Other differences are left to an operator, because the replica's rows may be the right ones.
+// It reports whether a rebuild is about to start.
 func (d rebuildPlanner) rebuildIfDamaged(n *NodeView, m Member) bool {
 	if i := n.Report.Integrity; i == nil || !i.Crashed || !HasProblem(n.Report, coded.CodeUnverified) {
 		return false
 	}
 	gap, _ := d.gapOf(m.ID)
-	return gap.Kind == GapCompared && d.autoRebuild(m, Rebuild{Why: "crash recovery has lost a change: " + gap.Text})
+	return gap.Kind == GapCompared && d.autoRebuild(m, Rebuild{Why: "crash recovery or its applier has lost a change: " + gap.Text})
 }
 
 // rebuildDiverged rebuilds a member that can never replicate with its current data.

@@ -61,6 +61,7 @@ var rules = map[string]rule{
 	"mysqlctl/datadir":        {layer: 1},
 	"mysqlctl/binlog":         {layer: 1, also: "mysqlctl/flavor"},
 	"mysqlctl/binlog/*":       {layer: 1, also: "mysqlctl/binlog"},
+	"mysqlctl/applied":        {layer: 1, also: "mysqlctl/binlog mysqlctl/flavor"},
 	"mysqlctl/logstore":       {layer: 1, also: "mysqlctl/binlog"},
 	"mysqlctl/conn":           {layer: 1, also: "mysqlctl/flavor mysqlctl/process"},
 	"mysqlctl/stored":         {layer: 1, also: "mysqlctl/flavor mysqlctl/conn"},

@@ -21,7 +21,10 @@ type service struct {
 	comparer *Comparer
 	watcher  *Watcher // nil for a simulated server
 	announce func(context.Context) (bool, error)
-	hazards  *hazardCheck // nil if watcher is nil
+	hazards  *hazardCheck     // nil if watcher is nil
+	admin    *mysqlctl.Server // likewise
+
+	comparedReaders map[raftfsm.NodeID]bool // see compareReaders
 }
 
 // NewService returns the component that watches this node's data, or nil for a witness. admin is nil in tests that
@@ -30,7 +33,7 @@ func NewService(comparer *Comparer, admin *mysqlctl.Server, announce func(contex
 	if comparer.Config.Witness {
 		return nil
 	}
-	svc := &service{Env: comparer.Env, comparer: comparer, announce: announce}
+	svc := &service{Env: comparer.Env, comparer: comparer, announce: announce, admin: admin, comparedReaders: map[raftfsm.NodeID]bool{}}
 	if admin == nil {
 		return svc
 	}
@@ -49,7 +52,7 @@ func (svc *service) Run(ctx context.Context) error {
 	if svc.watcher == nil {
 		component.RunBounded(ctx, svc.verifyLoop)
 	} else {
-		component.RunBounded(ctx, svc.verifyLoop, svc.watcher.Run, svc.hazardLoop)
+		component.RunBounded(ctx, svc.verifyLoop, svc.watcher.Run, svc.hazardLoop, svc.appliedLoop)
 	}
 	return nil
 }

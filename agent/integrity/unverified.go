@@ -83,6 +83,10 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 	p, ok := s.Member(s.Primary)
 	switch {
 	case state.Primary == svc.ID && state.Phase == raftfsm.PhaseSettled: // this node is the primary, so its data are correct by definition
+		if err := svc.purgeMismatched(ctx); err != nil {
+			svc.Log.Warn("this primary's binary logs differ from those of the former primary", "err", err)
+			return verifyEvery
+		}
 		_ = os.Remove(path)
 		return verifyEvery
 	case s.Primary == svc.ID: // this node replicates from an external source, so there is no primary to compare with
@@ -95,6 +99,7 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 	case !doubted && r.Replica.Lag > verifyEvery: // the comparison is not urgent, so let the replica catch up first
 		return verifyEvery
 	}
+	svc.compareReaders(ctx, &s, p)
 	ask := api.AskVerify{Nodes: []string{string(svc.ID)}}
 	if !doubted {
 		ask.Share = backgroundShare
@@ -102,6 +107,10 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 	svc.Log.Info("comparing the data of this node with the primary's", "primary", p.Name)
 	began, marked := time.Now(), markedAt(path)
 	result, err := verify.Ask(ctx, svc.Streams, p.Address, ask, func(api.VerifyNote) {})
+	var purgeErr error
+	if equal := err == nil && len(result.Differences) == 0 && len(result.Open) == 0; equal {
+		purgeErr = svc.purgeMismatched(ctx)
+	}
 	reason, again := "", retryAfterError
 	switch {
 	case ctx.Err() != nil, !markedAt(path).Equal(marked): // the result does not cover a doubt that arose meanwhile
@@ -114,6 +123,8 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 		reason = strings.TrimSpace("first difference: "+d.Schema+", "+d.Object+" "+d.Range) + ": " + d.Text + ". Rebuild the node (ha rebuild --node " + svc.Config.Name + " --from best), or repair the data; it is compared again automatically"
 	case len(result.Open) > 0:
 		reason = "the comparison is incomplete: " + result.Open[0].Text
+	case purgeErr != nil:
+		reason = "its rows are equal, but " + purgeErr.Error()
 	}
 	switch {
 	case reason == "":

@@ -26,6 +26,7 @@ type executor struct {
 
 	orderLock chan struct{} // the order lock: holds one value while an order runs
 	sealed    bool          // mysqld has received nothing since it was sealed; guarded by orderLock
+	readied   bool          // mysqld was prepared as the target of a switchover, and not sealed since; guarded by orderLock
 	declined  raftfsm.Token // token of the last switchover seal that failed and left the primary writable
 
 	mu     sync.Mutex

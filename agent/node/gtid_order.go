@@ -20,8 +20,16 @@ func (e *executor) mayRelaxOrder(sourceUUID string) bool {
 // shouldRelax reports whether a replica enforces the order of GTIDs although it need not.
 func (e *executor) shouldRelax(st mysqlctl.Status) bool {
 	r := st.Replica
-	return st.EnforcesOrder && st.ReadOnly && e.tokens.Now().Role == lease.RoleReplica &&
-		r != nil && r.IOState == "Yes" && r.SQLState == "Yes" && e.mayRelaxOrder(r.SourceUUID)
+	if !st.EnforcesOrder || !st.ReadOnly || r == nil || e.tokens.Now().Role != lease.RoleReplica {
+		return false
+	}
+	stoppedByHand := r.SQLState != "Yes" && r.SQLError.Number == 0
+	return r.IOState == "Yes" && !stoppedByHand && e.mayRelaxOrder(r.SourceUUID)
+}
+
+// shouldOrderDomains reports whether a replica applies several GTID domains in any order.
+func (e *executor) shouldOrderDomains(st mysqlctl.Status) bool {
+	return st.MustOrderDomains() && e.tokens.Now().Role == lease.RoleReplica && !e.inMaintenance()
 }
 
 // followInOrder replicates from src, and enforces the order of GTIDs unless that is the primary.

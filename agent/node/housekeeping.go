@@ -39,7 +39,7 @@ func (e *executor) runHousekeeping(ctx context.Context) error {
 			last, _ := e.obs.LastStatus()
 			if e.tokens.Now().Role == lease.RolePrimary && e.sup.IsUp() && now-events >= eventsEvery-wait.Beat {
 				events = now
-			} else if !e.binlogIsLong() && !appliesAsSource(e.tokens.Now().Role, last) && !e.shouldRelax(last) && !e.shouldProbe() {
+			} else if !e.replicaNeedsWork(last) {
 				continue
 			}
 		case <-ctx.Done():
@@ -69,6 +69,11 @@ const (
 	// flushTimeout is the timeout for rotating the binary log. It is long because FLUSH cannot be killed on a stalled disk.
 	flushTimeout = time.Minute
 )
+
+func (e *executor) replicaNeedsWork(last mysqlctl.Status) bool {
+	wrongSetting := appliesAsSource(e.tokens.Now().Role, last) || e.shouldRelax(last) || e.shouldOrderDomains(last)
+	return wrongSetting || e.binlogIsLong() || e.shouldProbe()
+}
 
 // binlogIsLong reports whether a replica should rotate its binary log.
 func (e *executor) binlogIsLong() bool {
@@ -122,6 +127,8 @@ func (e *executor) housekeep(ctx context.Context) error {
 		flushing, stop := context.WithTimeout(ctx, flushTimeout)
 		defer stop()
 		err = e.md.Binlogs.FlushBinlog(flushing)
+	case e.shouldOrderDomains(st):
+		err = e.md.Replica.OrderDomains(limited)
 	case e.shouldProbe():
 		err = e.md.AgentLog.Probe(limited)
 	case e.shouldRelax(st):

@@ -42,6 +42,9 @@ func (e *executor) dispatch(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 		if err == nil {
 			err = e.answerInOrder(ctx, o, a)
 		}
+		if err == nil && a.Running && !o.Gentle {
+			err = e.reportIfUnverified(ctx)
+		}
 		return err
 	case raftfsm.OpExamine:
 		return e.examine(ctx, o)
@@ -124,7 +127,7 @@ func (e *executor) prepare(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 		return err
 	}
 	a.Executed, a.Received, a.ServerUUID, a.Running = executed, st.Received, st.ServerUUID, true
-	return nil
+	return e.reportIfUnverified(ctx)
 }
 
 // killBlockers repeatedly disconnects clients until stop is called. A forgotten LOCK TABLES or open
@@ -181,6 +184,11 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 			return err
 		}
 		e.awaitLastCommit(all)
+		if e.readied && !e.fence.Served() {
+			if err := e.refuseUnverifiedTarget(all, coded.CodeBehind); err != nil { // the old primary is promoted again
+				return err
+			}
+		}
 		if err := e.md.Replica.LogPassed(all); err != nil && all.Err() == nil { // not a reason to stay without a primary
 			e.log.Warn("replicas and copies of this server may lack a GTID that changes no rows", "err", err)
 		}

@@ -31,9 +31,13 @@ func (e *executor) ready(ctx context.Context, o raftfsm.Order) error {
 		return err
 	}
 	e.reduceLag(limited)
+	if err := e.refuseUnverifiedTarget(ctx, coded.CodeUnverified); err != nil {
+		return err
+	}
 	if err := e.readyInOrder(ctx, o.Await); err != nil {
 		return err
 	}
+	e.readied = true
 	return context.Cause(ctx)
 }
 

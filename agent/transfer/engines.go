@@ -33,7 +33,7 @@ const enginesEvery = 30 * time.Second
 func (svc *Service) newCopier(s raftfsm.State) *engine.Donor {
 	c := svc.MysqldConfig(s.AgentPassword)
 	place := xtra.Place{DataDir: c.DataDir}
-	return &engine.Donor{Source: engine.Source{Server: c, Role: svc.role, Errant: svc.errant, Log: svc.Log},
+	return &engine.Donor{Source: engine.Source{Server: c, Role: svc.role, Errant: svc.errant, Confirm: svc.confirm, Log: svc.Log},
 		Node: svc.Config.Name, Dir: place.WorkDir(".tool"), Busy: func() string { return localdb.AwaitReadable(svc.Env) },
 		Size: place.DataSize,
 		Version: func(context.Context) (string, error) {

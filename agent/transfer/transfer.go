@@ -22,12 +22,12 @@ import (
 )
 
 // New returns the component that sends and fetches copies of the MySQL data, or nil for a witness. s is the
-// replicated state after the node has joined.
-func New(env *component.Env, s raftfsm.State) *Service {
+// replicated state after the node has joined. logs is nil for a simulated server.
+func New(env *component.Env, s raftfsm.State, logs *mysqlctl.Binlogs) *Service {
 	if env.Config.Witness {
 		return nil
 	}
-	svc := &Service{Env: env}
+	svc := &Service{Env: env, logs: logs}
 	svc.donor, svc.copier = svc.newDonor(s), svc.newCopier(s)
 	return svc
 }
@@ -36,6 +36,7 @@ func New(env *component.Env, s raftfsm.State) *Service {
 type Service struct {
 	*component.Env
 	component.Defaults
+	logs   *mysqlctl.Binlogs
 	donor  *backup.Donor
 	copier *engine.Donor
 	// engines lists which copy tools, such as xtrabackup, this host can use. It is nil until the first check.
@@ -68,7 +69,7 @@ func Unavailable(w http.ResponseWriter, _ *http.Request) {
 // newDonor returns the donor that serves backups of this node's mysqld.
 func (svc *Service) newDonor(s raftfsm.State) *backup.Donor {
 	return &backup.Donor{Server: svc.MysqldConfig(s.AgentPassword), Node: svc.Config.Name, Cluster: svc.Cluster.ClusterID, Version: svc.Version,
-		StartTimeout: svc.Config.MySQL.StartTimeout, Self: svc.selfAsDonor, Role: svc.role, Errant: svc.errant,
+		StartTimeout: svc.Config.MySQL.StartTimeout, Self: svc.selfAsDonor, Role: svc.role, Errant: svc.errant, Confirm: svc.confirm,
 		Busy: svc.backupRefusal, MustEncrypt: svc.mustEncrypt, Record: svc.clusterRecord, Log: svc.Log}
 }
 
@@ -86,6 +87,15 @@ func (svc *Service) clusterRecord() backup.ClusterRecord {
 func (svc *Service) errant(executed gtid.Set) gtid.Set {
 	s := svc.Cluster.State()
 	return raftfsm.OwnTail(&s, svc.ID, executed)
+}
+
+// confirm fails if this server may have applied something else than its source by the end of a copy.
+func (svc *Service) confirm(ctx context.Context, executed gtid.Set) error {
+	if svc.logs == nil {
+		return nil
+	}
+	_, err := svc.logs.Confirm(ctx, executed)
+	return err
 }
 
 // selfAsDonor returns the address of this node's mysqld and the node's replication account.

@@ -26,7 +26,9 @@ type Source struct {
 	Role func() Role
 	// Errant, if set, returns those of a copy's transactions after which the cluster's binary logs cannot be replayed.
 	Errant func(executed gtid.Set) gtid.Set
-	Log    *slog.Logger
+	// Confirm, if set, fails unless the data of a copy are what its GTIDs say.
+	Confirm func(ctx context.Context, executed gtid.Set) error
+	Log     *slog.Logger
 }
 
 // reading is a tool that copies a server.
@@ -107,6 +109,12 @@ func (r *reading) wait(ctx context.Context) (*gtid.Set, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("find the GTIDs of the copy in the donor's binary log: %w", err)
+	}
+	if r.Confirm == nil {
+		return &set, nil
+	}
+	if err := r.Confirm(ctx, set); err != nil {
+		return nil, coded.Busy("the copy cannot be trusted: %v", err).WithHint("choose another donor with --from")
 	}
 	return &set, nil
 }

@@ -169,8 +169,14 @@ var (
 		Holds:     "why the data must be compared with the primary's",
 		IfDamaged: stillMarked})
 	Crashed = declare(File{Name: "ha.crashed", Place: Server, Durable: true, Mode: 0o644,
-		Holds:     "marks that a crash is the reason for that",
+		Holds:     "marks that a crash or the applier is the reason for that",
 		IfDamaged: stillMarked})
+	Mismatched = declare(File{Name: "ha.mismatched", Place: Server, Durable: true, Mode: 0o644, Key: "why",
+		Holds:     "on MariaDB, marks a binary log with other transactions than were received",
+		IfDamaged: stillMarked})
+	LogChecked = declare(File{Name: "ha.log-checked", Place: Server, Durable: true, Mode: 0o644, Key: "file",
+		Holds:     "how far the binary logs were checked for that",
+		IfDamaged: "all logs are checked again"})
 	Unmanaged = declare(File{Name: "ha.unmanaged", Place: Server, Durable: true, Mode: 0o644,
 		Holds:     "marks a replica that has run without `ha`",
 		IfDamaged: stillMarked})

@@ -59,6 +59,12 @@ type ApplierStatus struct {
 	Receivers  int  // the number of running receivers
 	ByPosition bool // the channel follows file positions instead of GTIDs
 	Skips      bool // sql_slave_skip_counter is above 0
+
+	ServerID        uint32
+	Logged          gtid.Set // the GTIDs in the server's own binary log, which do not prove that it has applied them
+	Applied         gtid.Set // the position that the applier has recorded
+	EnforcesOrder   bool     // gtid_strict_mode
+	ReordersDomains bool     // see ReplicaStatus.ReordersDomains
 }
 
 // Drained reports whether the replica has executed every transaction that it has received.

@@ -69,6 +69,8 @@ type ReplicaStatus struct {
 	Channels int           `json:"channels"` // the number of replication channels, which should be 1
 	AutoPos  bool          `json:"auto_position"`
 	Filtered bool          `json:"filtered"` // a replication filter such as replicate-do-db is set
+	// ReordersDomains means that the applier is set to apply GTID domains independently of each other.
+	ReordersDomains bool `json:"-"`
 }
 
 // Progress describes how far the receiver thread has read the source's binary log.

@@ -29,6 +29,8 @@ type Privileged interface {
 	AwaitRestartLog(ctx context.Context, q Querier) error
 	// EnforceOrder returns the statement that decides whether the applier refuses a GTID that is out of order.
 	EnforceOrder(on bool) string
+	// OrderDomains returns the statement after which a parallel applier keeps the order between GTID domains.
+	OrderDomains() string
 	// SetApplied returns the statement that moves the stopped applier's position to the end of set.
 	SetApplied(set gtid.Set) string
 	// RefusedAtStart reports whether the applier has stopped because a transaction's GTID was out of order, before it

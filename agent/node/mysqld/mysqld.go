@@ -148,12 +148,14 @@ type Accounts interface {
 
 // Replica controls the replication receiver and applier threads.
 type Replica interface {
+	CheckApplied(ctx context.Context) (unverified bool, err error)
 	DiscardReceived(ctx context.Context) error // drops transactions that were never acknowledged
 	Drain(ctx context.Context) (gtid.Set, error)
 	Follow(ctx context.Context, src mysqlctl.Source, ack bool) error
 	LogPassed(ctx context.Context) error
 	Position(ctx context.Context) (mysqlctl.Position, error)
 	EnforceOrder(ctx context.Context) error
+	OrderDomains(ctx context.Context) error
 	RelaxOrder(ctx context.Context) error
 	RemoveNoOps(ctx context.Context, errant gtid.Set) error
 	ResetReplica(ctx context.Context) error // removes the replication channel of a new primary

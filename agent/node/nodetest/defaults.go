@@ -36,6 +36,12 @@ func (s *Server) FenceAll(ctx context.Context, within time.Duration) error {
 // EnforceOrder does nothing, as on MySQL.
 func (*Server) EnforceOrder(context.Context) error { return nil }
 
+// CheckApplied finds nothing, as on MySQL.
+func (*Server) CheckApplied(context.Context) (bool, error) { return false, nil }
+
+// OrderDomains is not supported, as on MySQL.
+func (*Server) OrderDomains(context.Context) error { return mysqlctl.ErrUnsupported }
+
 // RelaxOrder does nothing, as on MySQL.
 func (*Server) RelaxOrder(context.Context) error { return nil }
 

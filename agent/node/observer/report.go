@@ -152,16 +152,22 @@ const FreshPoll = 200 * time.Millisecond
 // ReportNow polls mysqld and sends a report. A new primary calls it before it answers the promote order. Otherwise
 // the coordinator could see new transactions on a replica first, and mistake them for errant transactions.
 func (o *Observer) ReportNow(ctx context.Context) {
+	_ = o.Deliver(ctx) // on failure the next report carries the same facts
+}
+
+// Deliver is like ReportNow, but fails unless the coordinator has the report.
+func (o *Observer) Deliver(ctx context.Context) error {
 	timer := time.NewTimer(FreshPoll)
 	defer timer.Stop()
 	select {
 	case <-o.requestPoll(o.clock.Boottime()):
 	case <-timer.C:
 	case <-ctx.Done():
-		return
+		return ctx.Err()
 	}
 	r, at := o.report()
-	_, _ = o.send(ctx, r, at) // on failure the next report carries the same facts
+	_, err := o.send(ctx, r, at)
+	return err
 }
 
 // LastReport returns the last report that was made.

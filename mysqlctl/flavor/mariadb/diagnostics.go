@@ -110,7 +110,7 @@ func (d diagnostics) FindHazard(ctx context.Context, q flavor.Querier, kind flav
 	}
 	if kind == flavor.SeveralDomains {
 		names, err := severalDomains(ctx, q)
-		return names, "several GTID domains: if more than one is still written, there may be no replica that has all transactions after a crash", err
+		return names, "several GTID domains: to keep their order, parallel appliers run with slave_parallel_mode=minimal", err
 	}
 	h, applies := hazards[kind]
 	if !applies {

@@ -2,7 +2,9 @@ package mariadb
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -12,7 +14,8 @@ import (
 
 // selectPosition reads the GTID variables. It must follow showChannels, so that a transaction that is applied
 // between the two statements is not missed.
-const selectPosition = "SELECT 'now' AS kind, @@global.gtid_binlog_state AS logged, @@global.gtid_slave_pos AS applied, @@global.server_id AS id"
+const selectPosition = "SELECT 'now' AS kind, @@global.gtid_binlog_state AS logged, @@global.gtid_slave_pos AS applied," +
+	" @@global.server_id AS id, @@global.gtid_strict_mode + 0 AS strict, @@global.slave_parallel_threads AS workers"
 
 // showChannels lists the replication channels. Unlike SHOW SLAVE STATUS, it includes named channels and heartbeats.
 const showChannels = "SHOW ALL SLAVES STATUS"
@@ -21,6 +24,8 @@ const showChannels = "SHOW ALL SLAVES STATUS"
 type position struct {
 	channels []flavor.Row
 	serverID uint32
+	strict   bool
+	parallel bool
 	logged   gtid.Set // gtid_binlog_state
 	applied  gtid.Set // gtid_slave_pos
 	received gtid.Set // the entries of Gtid_IO_Pos that are not executed
@@ -30,6 +35,8 @@ func positionOf(sets map[string][]flavor.Row) (p position, err error) {
 	p.channels = sets["replica"]
 	for _, now := range sets["now"] {
 		p.serverID = uint32(flavor.Number(now["id"]))
+		p.strict = flavor.Number(now["strict"]) != 0
+		p.parallel = flavor.Number(now["workers"]) != 0
 		if p.logged, err = gtid.Parse(now["logged"]); err != nil {
 			return p, err
 		}
@@ -49,12 +56,29 @@ func positionOf(sets map[string][]flavor.Row) (p position, err error) {
 	return p, nil
 }
 
-// executed includes gtid_slave_pos, because a transaction that is filtered or changes nothing leaves no GTID in
+// executed leaves out what a replica's log has of its source beyond the applier's position. Such a transaction is still
+// being committed, or its GTID was used up by the one before: see package applied.
+func (p position) executed() gtid.Set {
+	set := p.known()
+	if len(p.channels) == 0 {
+		return set
+	}
+	for _, g := range p.applied.Latest() {
+		if g.ServerID != p.serverID {
+			all := gtid.DomainGTID{Domain: g.Domain, ServerID: g.ServerID, Number: math.MaxUint64}
+			set = set.Minus(all.Through().Minus(g.Through()))
+		}
+	}
+	return set
+}
+
+// known returns the GTIDs of the binary log together with gtid_slave_pos.
+// The latter counts, because a transaction that is filtered or changes nothing leaves no GTID in
 // the binary log. A position that an operator has advanced on a replica looks the same, and counts too; its data
 // are then marked as unverified (see PositionTable). On a primary that variable may also have been set by a
 // dump, or be left from a former source, and no replica ever gets those GTIDs. So a server without a channel omits
 // the servers of which its log has no transaction.
-func (p position) executed() gtid.Set {
+func (p position) known() gtid.Set {
 	if len(p.channels) > 0 || p.logged.IsEmpty() {
 		return p.logged.Union(p.applied)
 	}
@@ -89,6 +113,11 @@ func (p position) skips() bool {
 	return len(p.channels) > 0 && flavor.Number(p.channels[0]["Skip_Counter"]) > 0
 }
 
+// reordersDomains reports whether the applier is set to apply each domain independently of the others.
+func (p position) reordersDomains() bool {
+	return p.parallel && len(p.channels) > 0 && !slices.Contains([]string{"none", "minimal"}, p.channels[0]["Parallel_Mode"])
+}
+
 // partial reports whether the relay log of a stopped receiver may hold more than p.received shows. Gtid_IO_Pos
 // is empty after a restart, is kept only in GTID mode, and names only the last server of each domain.
 func (p position) partial() bool {
@@ -113,7 +142,7 @@ func (p position) committing() (set gtid.Set) {
 	for _, g := range p.applied.Latest() {
 		applied[g.Domain] = g.Number
 	}
-	for _, g := range p.executed().Latest() {
+	for _, g := range p.known().Latest() {
 		if g.ServerID != p.serverID {
 			committed := gtid.DomainGTID{Domain: g.Domain, ServerID: g.ServerID, Number: applied[g.Domain]}
 			set = set.Union(g.Through().Minus(committed.Through()))
@@ -132,7 +161,15 @@ func readPosition(ctx context.Context, q flavor.Querier) (position, error) {
 	if err != nil {
 		return p, err
 	}
-	return p, waitApplied(ctx, q, p.committing().Latest(), commitTimeout)
+	committing := p.committing().Latest()
+	if reached, err := waitApplied(ctx, q, committing, commitTimeout); err != nil || !reached {
+		return p, err
+	}
+	for _, g := range committing {
+		p.applied = p.applied.Union(g.Through())
+	}
+	p.received = p.received.Pending(p.executed())
+	return p, nil
 }
 
 func queryPosition(ctx context.Context, q flavor.Querier) (position, error) {
@@ -143,23 +180,26 @@ func queryPosition(ctx context.Context, q flavor.Querier) (position, error) {
 	return positionOf(sets)
 }
 
-func waitApplied(ctx context.Context, q flavor.Querier, position []gtid.DomainGTID, timeout time.Duration) error {
+func waitApplied(ctx context.Context, q flavor.Querier, position []gtid.DomainGTID, timeout time.Duration) (reached bool, err error) {
 	if len(position) == 0 {
-		return nil
+		return true, nil
 	}
-	return q.One(ctx, []any{new(any)}, "SELECT MASTER_GTID_WAIT(?, ?)", gtid.List(position), timeout.Seconds())
+	var result sql.NullInt64
+	err = q.One(ctx, []any{&result}, "SELECT MASTER_GTID_WAIT(?, ?)", gtid.List(position), timeout.Seconds())
+	return result.Valid && result.Int64 == 0, err
 }
 
 type gtids struct{}
 
+// Executed covers every row that may be visible. Use Position to learn where an applier may resume.
 func (gtids) Executed(ctx context.Context, q flavor.Querier) (gtid.Set, error) {
 	p, err := readPosition(ctx, q)
-	return p.executed(), err
+	return p.known(), err
 }
 
 func (gtids) Committing(ctx context.Context, q flavor.Querier) (executed, committing gtid.Set, err error) {
 	p, err := queryPosition(ctx, q)
-	return p.executed(), p.committing(), err
+	return p.known(), p.known().Minus(p.executed()).Union(p.committing()), err
 }
 
 // Interrupted relies on gtid_slave_pos, which is committed together with InnoDB rows, but after any other change.
@@ -168,7 +208,7 @@ func (gtids) Interrupted(ctx context.Context, q flavor.Querier) (set gtid.Set, e
 	if err != nil || len(p.channels) == 0 || p.appliers() > 0 {
 		return set, err
 	}
-	for _, g := range p.executed().Latest() {
+	for _, g := range p.known().Latest() {
 		if g.ServerID != p.serverID && !p.applied.Has(g.Parts()) {
 			set = set.Union(g.Alone())
 		}
@@ -188,7 +228,8 @@ func (gtids) Position(ctx context.Context, q flavor.Querier) (flavor.Position, i
 }
 
 func (gtids) WaitExecuted(ctx context.Context, q flavor.Querier, set gtid.Set, timeout time.Duration) error {
-	return waitApplied(ctx, q, set.Latest(), timeout)
+	_, err := waitApplied(ctx, q, set.Latest(), timeout)
+	return err
 }
 
 func (gtids) AddExecuted(context.Context, flavor.Execer, gtid.Set) error {

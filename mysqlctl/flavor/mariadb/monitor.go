@@ -68,6 +68,7 @@ func addChannel(st *flavor.Status, p position) {
 	c := p.channels[0]
 	r := flavor.ReplicaStatusOf(c)
 	r.Channels = len(p.channels)
+	r.ReordersDomains = p.reordersDomains()
 	if r.IOState == "Preparing" {
 		r.IOState = "Connecting"
 	}

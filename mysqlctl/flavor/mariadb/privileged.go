@@ -77,6 +77,9 @@ func (mariaDB) AwaitRestartLog(ctx context.Context, q flavor.Querier) (err error
 
 func (mariaDB) EnforceOrder(on bool) string { return "SET GLOBAL gtid_strict_mode = " + flavor.Bit(on) }
 
+// OrderDomains needs the applier to be stopped.
+func (mariaDB) OrderDomains() string { return "SET GLOBAL slave_parallel_mode = minimal" }
+
 func (mariaDB) SetApplied(set gtid.Set) string {
 	return asAdmin("SET GLOBAL gtid_slave_pos = " + flavor.Quote(gtid.List(set.Latest())))
 }

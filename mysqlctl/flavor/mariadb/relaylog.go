@@ -19,8 +19,8 @@ func (relayLog) ApplyRelayLog(at flavor.RelayPosition) []string {
 		flavor.Quote(cmp.Or(at.SourceFile, "binlog.000001")), max(at.SourceOffset, 4), flavor.Quote(filepath.Base(at.File)), at.Offset)}
 }
 
-// ResumeByGTID also moves gtid_slave_pos up to the server's own binary log. It is behind on a former primary,
-// and after a crash during a DDL statement. It clears the skip counter too.
+// ResumeByGTID also moves gtid_slave_pos up to the executed set, because it is behind on a former primary.
+// It clears the skip counter too.
 func (r relayLog) ResumeByGTID(ctx context.Context, q flavor.Querier) (statements []string, err error) {
 	p, err := readPosition(ctx, q)
 	if want := gtid.List(p.executed().Latest()); want != gtid.List(p.applied.Latest()) {

@@ -55,6 +55,16 @@
 // LOCK from before it reads its position until it has disconnected its clients, at the latest after 5 s. Without this
 // rule: That account writes after the final position, and the former primary is errant.
 //
+// M14. A GTID in a replica's own log does not count as executed until gtid_slave_pos has it. The agent moves a stopped
+// applier past such a GTID only if the relay log has the same change under it. If the replica has logged other
+// transactions than it received, it is HA-UNVERIFIED, its applier runs without gtid_strict_mode, and no archive or copy
+// takes its log. Once its data are found equal, its binary logs are purged. See package applied. Without this rule: A
+// statement that the replica logs as two transactions makes it skip the next commit.
+//
+// M15. A parallel applier runs with slave_parallel_mode=minimal once the server has GTIDs of several domains. If it has
+// applied several in another mode, the replica is HA-UNVERIFIED. Without this rule: A row that two domains change can end
+// with the older value.
+//
 // M10 misses a skip if the error log is deleted, moved to another directory or compressed with a tool other than gzip
 // before the agent has read the line; if only the applier is started after RELAY_LOG_POS; and if mysql.gtid_slave_pos
 // is not an InnoDB table with its own file, or is rebuilt before the next poll.

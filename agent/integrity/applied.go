@@ -1,0 +1,58 @@
+// This file has a MariaDB replica check regularly that it has applied what it received.
+
+package integrity
+
+import (
+	"context"
+
+	"ha/internal/api"
+	"ha/internal/verify"
+	"ha/internal/wait"
+	"ha/raftfsm"
+)
+
+func (svc *service) appliedLoop(ctx context.Context) {
+	for wait.Idle(ctx, pollEvery) == nil {
+		if svc.LastReport().Mysqld != raftfsm.MysqldRunning {
+			continue
+		}
+		limited, cancel := context.WithTimeout(ctx, pollTimeout)
+		if err := svc.admin.Replica.WatchApplied(limited); err != nil { // the check is repeated before the data are relied on
+			svc.Log.Debug("cannot check what this server has applied", "err", err)
+		}
+		cancel()
+	}
+}
+
+// compareReaders has the primary compare the other replicas, if they may have replicated from this server's mismatched
+// binary log. They cannot notice that themselves. The primary records those that differ.
+func (svc *service) compareReaders(ctx context.Context, s *raftfsm.State, primary raftfsm.Member) {
+	if svc.admin == nil {
+		return
+	}
+	if m, _ := svc.admin.Replica.Mismatch(); !m.Shared {
+		clear(svc.comparedReaders)
+		return
+	}
+	for _, m := range s.DataMembers() {
+		if m.ID == svc.ID || m.ID == primary.ID || m.Follower || svc.comparedReaders[m.ID] {
+			continue
+		}
+		ask := api.AskVerify{Nodes: []string{string(m.ID)}}
+		_, err := verify.Ask(ctx, svc.Streams, primary.Address, ask, func(api.VerifyNote) {})
+		if err != nil {
+			svc.Log.Warn("cannot compare a replica that may have replicated from this node", "node", m.Name, "err", err)
+		}
+		svc.comparedReaders[m.ID] = err == nil
+	}
+}
+
+// purgeMismatched must succeed before the data count as verified.
+func (svc *service) purgeMismatched(ctx context.Context) error {
+	if svc.admin == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	return svc.admin.Binlogs.PurgeMismatched(ctx)
+}

@@ -1,0 +1,75 @@
+package e2e
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"ha/commands/sandbox"
+	"ha/internal/coded"
+	"ha/mysqlctl/mysqltest"
+)
+
+// A MariaDB replica logs addNumber as two transactions, and gives the row another number than the primary.
+const addNumber = "ALTER TABLE invoices ADD number BIGINT DEFAULT NEXTVAL(numbers)"
+
+func (e *e2e) createInvoices() (primary string, replicas []string) {
+	st := e.healthy()
+	e.load.Stop()
+	e.asRoot(st.Primary, "CREATE SEQUENCE numbers", "CREATE TABLE invoices (id INT PRIMARY KEY)", "INSERT INTO invoices VALUES (1)")
+	for _, r := range replicasOf(st) {
+		e.awaitRowsOf(st.Primary, r)
+	}
+	return st.Primary, replicasOf(st)
+}
+
+func TestReplicaThatAppliedDifferentlyIsRebuilt(t *testing.T) {
+	e := newMariaDB(t, "127.3.178.0")
+	primary, replicas := e.createInvoices()
+	e.asRoot(primary, addNumber, "ALTER TABLE invoices ALTER number DROP DEFAULT")
+	e.issue(coded.CodeUnverified, "", true)
+	want := e.number(primary, "SELECT number FROM app.invoices")
+	for _, r := range replicas {
+		db := e.root(r)
+		e.eventually(3*time.Minute, r+" has the primary's number", func() (bool, string) {
+			got := want
+			err := db.QueryRowContext(t.Context(), "SELECT number FROM app.invoices").Scan(&got)
+			return err == nil && got == want, fmt.Sprint(got, err, e.status().Issues)
+		})
+	}
+	e.healthy()
+}
+
+func TestFailoverBehindUsedUpGTIDNeedsAnOperator(t *testing.T) {
+	e := newMariaDB(t, "127.3.179.0")
+	primary, replicas := e.createInvoices()
+	for _, r := range replicas { // the failover ends these sessions
+		report, err := e.root(r).Conn(t.Context())
+		e.must(err)
+		defer mysqltest.DiscardSession(report)
+		_, err = report.ExecContext(t.Context(), "LOCK TABLES app.invoices READ")
+		e.must(err)
+	}
+	e.asRoot(primary, addNumber, "INSERT INTO invoices VALUES (2, 2)", "INSERT INTO invoices VALUES (3, 3)")
+	e.kill(primary, sandbox.KillHost)
+	e.eventually(time.Minute, "both replicas are unverified", func() (bool, string) {
+		st, err := e.Status(t.Context())
+		unverified := 0
+		for _, issue := range st.Issues {
+			if issue.Code == coded.CodeUnverified {
+				unverified++
+			}
+		}
+		return unverified == len(replicas), fmt.Sprint(st.Issues, err)
+	})
+	for _, r := range replicas {
+		if e.number(r, "SELECT @@read_only + 0") == 0 {
+			t.Fatalf("%s was promoted with other numbers than the primary had", r)
+		}
+	}
+	e.ha("failover", "--allow-data-loss", "--yes")
+	e.awaitSuccessor(primary)
+	if rows := e.number(e.status().Primary, "SELECT COUNT(*) FROM app.invoices"); rows != 3 {
+		t.Errorf("the new primary has %d of 3 rows", rows)
+	}
+}

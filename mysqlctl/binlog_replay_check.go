@@ -1,0 +1,93 @@
+// This file checks that a replay on MariaDB has applied each transaction as it was logged. See package applied.
+
+package mysqlctl
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/gtid"
+)
+
+// replayCheck watches one replay.
+type replayCheck struct {
+	*Binlogs
+	before   gtid.Set          // the transactions that preceded the replay
+	repeated []gtid.DomainGTID // those that failed halfway in a MEMORY table, and are therefore logged twice
+}
+
+func (s *Binlogs) newReplayCheck(ctx context.Context) (*replayCheck, error) {
+	before, err := s.conn.flavor().Executed(ctx, s.conn.read)
+	return &replayCheck{Binlogs: s, before: before}, err
+}
+
+// stopped examines an applier that has stopped before the end.
+func (c *replayCheck) stopped(ctx context.Context) error {
+	fl, ok := c.replica.relogging()
+	if !ok {
+		return nil
+	}
+	a, err := c.conn.flavor().ApplierStatus(ctx, c.conn.read)
+	if err != nil {
+		return err
+	}
+	ahead := a.Logged.Minus(a.Executed)
+	if fl.RefusedAtStart(a.Error) && !ahead.IsEmpty() {
+		return appliedDifferently(ahead.Latest()[0], a.Applied)
+	}
+	c.repeated = append(c.repeated, a.Logged.Pending(a.Applied).Latest()...)
+	return nil
+}
+
+// finished examines an applier that was stopped at the end.
+func (c *replayCheck) finished(ctx context.Context) error {
+	if _, ok := c.replica.relogging(); !ok {
+		return nil
+	}
+	a, err := c.conn.flavor().ApplierStatus(ctx, c.conn.read)
+	if err != nil {
+		return err
+	}
+	if ahead := a.Logged.Minus(a.Executed); !ahead.IsEmpty() {
+		return appliedDifferently(ahead.Latest()[0], a.Applied)
+	}
+	if a.EnforcesOrder { // the applier would have refused a GTID that was used up
+		return nil
+	}
+	return c.findReused()
+}
+
+func (c *replayCheck) findReused() error {
+	files, err := c.files.binlogFiles()
+	if err != nil {
+		return err
+	}
+	var found error
+	for _, name := range files {
+		err := new(binlog.GTIDScanner).Scan(name, func(g gtid.DomainGTID, reused bool) {
+			if found != nil || !reused || c.before.Has(g.Parts()) || slices.Contains(c.repeated, g) {
+				return
+			}
+			g.Number--
+			found = appliedDifferently(g, g.Through())
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return found
+}
+
+// appliedDifferently blames the last applied transaction in the domain of extra.
+func appliedDifferently(extra gtid.DomainGTID, applied gtid.Set) error {
+	cause := extra
+	for _, g := range applied.Latest() {
+		if g.Domain == extra.Domain {
+			cause = g
+		}
+	}
+	return fmt.Errorf("%w: transaction %s has made other changes than it did on the primary, as ALTER TABLE with NEXTVAL does: "+
+		"restore to a point before it, or from a backup that was taken after it", ErrApplier, cause)
+}

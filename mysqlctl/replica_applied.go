@@ -1,0 +1,144 @@
+// This file connects a MariaDB replica to package applied, which checks that it has applied what it received.
+
+package mysqlctl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"ha/internal/statefile"
+	"ha/mysqlctl/applied"
+	"ha/mysqlctl/datadir"
+	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/gtid"
+)
+
+// relogging returns the flavor if its applier can log other transactions than it has received.
+func (s *Replica) relogging() (flavor.Privileged, bool) {
+	fl, ok := s.conn.flavor().(flavor.Privileged)
+	return fl, ok && !s.cfg.InspectOnly
+}
+
+// CheckApplied marks the data as unverified if the applier may have done something else than its source. It reports
+// whether they are unverified, for this or any other reason.
+func (s *Replica) CheckApplied(ctx context.Context) (unverified bool, err error) {
+	if _, ok := s.relogging(); ok {
+		err = s.applied.Check(ctx)
+	}
+	return s.monitor.files.isUnverified(), err
+}
+
+// WatchApplied is CheckApplied for regular calls. It also records its progress.
+func (s *Replica) WatchApplied(ctx context.Context) error {
+	if _, ok := s.relogging(); !ok {
+		return nil
+	}
+	if err := s.applied.Check(ctx); err != nil {
+		return err
+	}
+	if m, found := s.applied.Mismatch(); found && !s.monitor.files.isUnverified() {
+		return s.monitor.files.markMisapplied(m.Why)
+	}
+	return s.applied.Save(ctx)
+}
+
+// Mismatch reports whether the binary log has other transactions than the source has under the same GTIDs.
+func (s *Replica) Mismatch() (applied.Mismatch, bool) { return s.applied.Mismatch() }
+
+// Confirm fails unless the binary log is known to have the source's transactions up to set. It returns how far that is known.
+func (s *Binlogs) Confirm(ctx context.Context, set gtid.Set) (gtid.Set, error) {
+	if _, ok := s.replica.relogging(); !ok {
+		return set, nil
+	}
+	confirmed, err := s.replica.applied.Confirm(ctx, set)
+	if err == nil && s.DoubtsRecovery() {
+		return gtid.Set{}, errors.New("this replica's data must first be compared with the primary's")
+	}
+	return confirmed, err
+}
+
+// PurgeMismatched purges the binary logs after a [Replica.Mismatch]. The server's data must be known to be right.
+func (s *Binlogs) PurgeMismatched(ctx context.Context) error {
+	return s.replica.applied.Clear(ctx, func(ctx context.Context) error {
+		s.log.Warn("purging this server's binary logs, because they differ from its source's")
+		if err := s.FlushBinlog(ctx); err != nil {
+			return err
+		}
+		return s.purgeClosed(ctx)
+	})
+}
+
+// settlePosition must run before a replication thread starts, and before the relay log is discarded. It moves a stopped
+// applier past a transaction that it has logged but not recorded, if the relay log proves that it is the received one.
+func (s *Replica) settlePosition(ctx context.Context) error {
+	fl, ok := s.relogging()
+	if !ok {
+		return nil
+	}
+	resumeAt, err := s.applied.CheckStopped(ctx)
+	if err != nil {
+		return fmt.Errorf("check what the applier has logged: %w", err)
+	}
+	if resumeAt.IsEmpty() {
+		return nil
+	}
+	return s.monitor.skips.resume(s.conn.flavor(), s.conn.lastInfo().UUID, true, func() error {
+		return s.changeChannel(ctx, fl.SetApplied(resumeAt))
+	})
+}
+
+// resumeStatements returns the flavor's statements for ResumeByGTID. They take no position from a mismatched log.
+func (s *Replica) resumeStatements(ctx context.Context) ([]string, error) {
+	statements, err := s.conn.flavor().ResumeByGTID(ctx, s.conn.read)
+	if _, mismatched := s.Mismatch(); mismatched {
+		statements = slices.DeleteFunc(statements, setsPosition)
+	}
+	return statements, err
+}
+
+func setsPosition(statement string) bool { return flavor.EffectOf(statement)&flavor.SetsPosition != 0 }
+
+func (s *Files) isUnverified() bool { return statefile.Unverified.In(s.cfg.DataDir).Marked() }
+
+// markMisapplied marks the data as unverified. If they differ, the primary's are right, so the replica is then rebuilt as
+// after a crash. An earlier mark keeps its reason, but is written again, because a running comparison is now outdated.
+func (s *Files) markMisapplied(why string) error {
+	s.log.Warn("this server's data must be compared with the primary's", "why", why)
+	earlier, marked := statefile.Unverified.In(s.cfg.DataDir).Mark()
+	if err := datadir.MarkUnverified(s.cfg.DataDir, cmp.Or(earlier, why)); err != nil || marked {
+		return err
+	}
+	return statefile.Crashed.In(s.cfg.DataDir).Write(nil)
+}
+
+// checkedServer implements [applied.Server].
+type checkedServer struct{ *Replica }
+
+func (s checkedServer) Applier(ctx context.Context) (a flavor.ApplierStatus, err error) {
+	err = s.monitor.files.betweenRewrites(ctx, func() (err error) {
+		a, err = s.conn.flavor().ApplierStatus(ctx, s.conn.read)
+		return err
+	})
+	if err == nil && a.Partial && a.Running > 0 {
+		a.Received, err = s.relay.completeReceived(a.Received, a.Executed)
+	}
+	return a, err
+}
+
+func (s checkedServer) WithBinaryLogs(ctx context.Context, read func([]string) error) error {
+	return s.monitor.files.betweenRewrites(ctx, func() error {
+		files, err := s.monitor.files.binlogFiles()
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a server without a binary log is reported as such
+			return err
+		}
+		return read(files)
+	})
+}
+
+func (s checkedServer) RelayLogs() ([]string, error) { return s.relay.list() }
+
+func (s checkedServer) Distrust(why string) error { return s.monitor.files.markMisapplied(why) }

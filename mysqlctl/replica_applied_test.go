@@ -1,0 +1,212 @@
+package mysqlctl_test
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"ha/internal/polltest"
+	"ha/mysqlctl"
+	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/mysqltest"
+)
+
+const (
+	createInvoices = "CREATE OR REPLACE TABLE app.invoices (id INT PRIMARY KEY) SELECT 1 AS id"
+	createNumbers  = "CREATE OR REPLACE SEQUENCE app.numbers"
+	// A replica logs addNumber as two transactions.
+	addNumber = "ALTER TABLE app.invoices ADD number BIGINT DEFAULT NEXTVAL(app.numbers)"
+)
+
+func needsMariaDBApplier(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("MySQL logs each transaction under its own GTID, and has no domains")
+	}
+}
+
+func awaitApplied(t *testing.T, p, r *mysqltest.Node) {
+	t.Helper()
+	if r.Value("SELECT MASTER_GTID_WAIT(?, 60)", p.Value("SELECT @@gtid_binlog_pos")) != "0" {
+		t.Fatalf("the replica has not caught up: %+v", r.MustStatus().Replica)
+	}
+}
+
+func checkApplied(t *testing.T, r *mysqltest.Node) bool {
+	t.Helper()
+	doubted, err := r.Replica.CheckApplied(t.Context())
+	must(t, err)
+	return doubted
+}
+
+func TestUsedUpGTIDLosesNoCommit(t *testing.T) {
+	needsMariaDBApplier(t)
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, 10*time.Minute)
+	follow := func() { must(t, r.Replica.Follow(ctx, p.Source(), false)) }
+	for _, c := range []struct {
+		name string
+		play func(commit func())
+	}{
+		{"the applier goes on", func(commit func()) { commit() }},
+		{"nothing follows", func(commit func()) {
+			if !checkApplied(t, r) {
+				t.Error("an idle replica notices nothing")
+			}
+			if r.Binlogs.PurgeMismatched(ctx) == nil {
+				t.Error("the replica is trusted while its log ends with a used-up GTID")
+			}
+			commit()
+		}},
+		{"a failover drains it", func(commit func()) {
+			must(t, r.Replica.EnforceOrder(ctx))
+			commit()
+			r.AwaitApplierError()
+			_, err := r.Replica.SealReplica(ctx)
+			must(t, err)
+			_, err = r.Replica.Drain(ctx)
+			must(t, err)
+			awaitApplied(t, p, r)
+			follow()
+		}},
+		{"a switchover is given up", func(commit func()) {
+			must(t, r.Replica.EnforceOrder(ctx))
+			commit()
+			r.AwaitApplierError()
+			must(t, r.Replica.RelaxOrder(ctx))
+		}},
+		{"it crashes", func(commit func()) {
+			must(t, r.Kill(ctx))
+			commit()
+			must(t, r.Start(ctx))
+			follow()
+		}},
+		{"its channel is replaced", func(commit func()) {
+			must(t, r.Replica.DiscardReceived(ctx))
+			commit()
+			follow()
+		}},
+	} {
+		t.Log(c.name)
+		p.Exec(createInvoices, createNumbers)
+		awaitApplied(t, p, r)
+		must(t, r.Replica.RelaxOrder(ctx))
+		if checkApplied(t, r) {
+			t.Fatalf("ordinary statements are doubted: %s", takeDoubt(t, r))
+		}
+		p.Exec(addNumber)
+		awaitApplied(t, p, r)
+		wantSet(t, "executed", r.MustStatus().Executed, p.MustStatus().Executed)
+
+		c.play(func() { must(t, p.Insert(ctx, c.name)) })
+		awaitApplied(t, p, r)
+		if rows := r.Value("SELECT COUNT(*) FROM app.t WHERE v = ?", c.name); rows != "1" {
+			t.Errorf("%s: the next commit is there %s times", c.name, rows)
+		}
+		if !checkApplied(t, r) {
+			t.Errorf("%s: the data are trusted", c.name)
+		}
+		must(t, r.Binlogs.PurgeMismatched(ctx))
+		takeDoubt(t, r)
+	}
+}
+
+// Neither an archive nor a restore may take the replica's version of the statement for the primary's.
+func TestUsedUpGTIDIsNotRestored(t *testing.T) {
+	needsMariaDBApplier(t)
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, 5*time.Minute)
+	p.Exec(createInvoices, createNumbers)
+	awaitApplied(t, p, r)
+	have := p.MustStatus().Executed
+	copies := make([]mysqlctl.Config, 3)
+	for i := range copies {
+		copies[i] = mysqltest.Config(t, t.TempDir())
+		p.Snapshot(ctx, copies[i].DataDir)
+		copies[i].ServerID = mysqlctl.ReplayServerID
+		copies[i].Options = append(copies[i].Options, "--skip-networking", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index")
+	}
+	p.Exec(addNumber)
+	alter := p.Value("SELECT @@gtid_binlog_pos")
+	awaitApplied(t, p, r)
+
+	limited, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	err := r.Binlogs.Dump(limited, have, func(e binlog.Event) error {
+		if e.Begins != nil && e.Begins.String() == alter {
+			t.Error("the replica streams a part of the statement")
+			cancel()
+		}
+		return nil
+	})
+	if _, mismatched := r.Replica.Mismatch(); !mismatched {
+		t.Errorf("the stream has ended with %v", err)
+	}
+
+	// The first replay ends with the statement. The last has a MEMORY table, and so does not enforce the order of GTIDs.
+	for i, c := range copies {
+		logs, err := filepath.Glob(filepath.Join(p.Config.DataDir, "binlog.0?????"))
+		must(t, err)
+		n := mysqltest.Wrap(t, c)
+		plan, err := n.Binlogs.PrepareReplay(ctx, have, logs, binlog.Until{})
+		must(t, err)
+		must(t, n.Start(ctx))
+		if i == len(copies)-1 {
+			n.Exec("SET STATEMENT sql_log_bin = 0 FOR CREATE TABLE app.cache (id INT) ENGINE = MEMORY")
+		}
+		err = n.Binlogs.Replay(ctx, plan.Set, time.Minute, func(uint64) {})
+		if !strings.Contains(fmt.Sprint(err), "transaction "+alter+" ") {
+			t.Errorf("replay %d does not blame %s: %v", i, alter, err)
+		}
+		must(t, p.Insert(ctx, "later"))
+	}
+}
+
+func TestDomainsAreAppliedInOrder(t *testing.T) {
+	needsMariaDBApplier(t)
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, 5*time.Minute)
+	p.Exec("CREATE TABLE app.held (id SERIAL)", "INSERT INTO app.t (v) VALUES ('first')")
+	reader, err := r.Root.Conn(ctx)
+	must(t, err)
+	defer reader.Close()
+	// overtake changes a row in two domains while the first is held up, and returns the value that the replica ends with.
+	overtake := func() string {
+		p.Exec("UPDATE app.t SET v = 'first'")
+		awaitApplied(t, p, r)
+		_, err := reader.ExecContext(ctx, "LOCK TABLES app.held READ")
+		must(t, err)
+		p.Exec("INSERT INTO app.held VALUES ()", "UPDATE app.t SET v = 'older'", "SET STATEMENT gtid_domain_id = 7 FOR UPDATE app.t SET v = 'newer'")
+		must(t, r.Replica.WaitReceived(ctx, p.MustStatus().Executed))
+		if r.MustStatus().Replica.ReordersDomains {
+			polltest.Eventually(t, enough, "the second domain overtakes", func() bool { return r.Value("SELECT v FROM app.t") == "newer" })
+		}
+		_, err = reader.ExecContext(ctx, "DO SLEEP(0.3)")
+		must(t, err)
+		_, err = reader.ExecContext(ctx, "UNLOCK TABLES")
+		must(t, err)
+		awaitApplied(t, p, r)
+		return r.Value("SELECT v FROM app.t")
+	}
+	if v := overtake(); v != "newer" || checkApplied(t, r) || r.Value("SELECT @@slave_parallel_threads") == "0" {
+		t.Fatalf("the default parallel applier ends with %q, and the mark %q", v, takeDoubt(t, r))
+	}
+
+	r.Exec("STOP SLAVE SQL_THREAD", "SET GLOBAL slave_parallel_mode = optimistic", "START SLAVE SQL_THREAD")
+	if v := overtake(); v != "older" || !checkApplied(t, r) {
+		t.Errorf("an optimistic applier ends with %q, and the mark %q", v, takeDoubt(t, r))
+	}
+	if st := r.MustStatus(); !st.MustOrderDomains() {
+		t.Error("the applier may stay optimistic")
+	}
+	must(t, r.Replica.OrderDomains(ctx))
+	takeDoubt(t, r)
+	if v := overtake(); v != "newer" || checkApplied(t, r) {
+		t.Errorf("the corrected applier ends with %q, and the mark %q", v, takeDoubt(t, r))
+	}
+}
