@@ -3,12 +3,12 @@
 package mysqlctl
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 
 	"ha/internal/statefile"
 	"ha/mysqlctl/applied"
@@ -105,11 +105,17 @@ func setsPosition(statement string) bool { return flavor.EffectOf(statement)&fla
 func (s *Files) isUnverified() bool { return statefile.Unverified.In(s.cfg.DataDir).Marked() }
 
 // markMisapplied marks the data as unverified. If they differ, the primary's are right, so the replica is then rebuilt as
-// after a crash. An earlier mark keeps its reason, but is written again, because a running comparison is now outdated.
+// after a crash, unless it was in doubt already. The mark is always written, because a running comparison is now outdated.
 func (s *Files) markMisapplied(why string) error {
-	s.log.Warn("this server's data must be compared with the primary's", "why", why)
-	earlier, marked := statefile.Unverified.In(s.cfg.DataDir).Mark()
-	if err := datadir.MarkUnverified(s.cfg.DataDir, cmp.Or(earlier, why)); err != nil || marked {
+	if s.cfg.InspectOnly {
+		return nil
+	}
+	reasons, marked := statefile.Unverified.In(s.cfg.DataDir).Mark()
+	if kind, _, _ := strings.Cut(why, ":"); !strings.Contains(reasons, kind) {
+		s.log.Warn("this server's data must be compared with the primary's", "why", why)
+		reasons = strings.TrimPrefix(reasons+"; "+why, "; ")
+	}
+	if err := datadir.MarkUnverified(s.cfg.DataDir, reasons); err != nil || marked {
 		return err
 	}
 	return statefile.Crashed.In(s.cfg.DataDir).Write(nil)

@@ -15,12 +15,11 @@ import (
 
 	"ha/internal/statefile"
 	"ha/mysqlctl/binlog"
-	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
-// partlyApplied is part of the reason in [datadir.UnverifiedFile] after such a cut.
+// partlyApplied is part of the reason in [statefile.Unverified] after such a cut.
 const partlyApplied = "it may have applied only a part of a change to a nontransactional table"
 
 // PartlyApplied returns the reason for which the data in dir are unverified, if that is a partly applied change, or "".
@@ -211,7 +210,7 @@ func (w *cutoffWatch) judge(ctx context.Context, executed gtid.Set) error {
 		case err != nil:
 		case len(tables) > 0:
 			why := fmt.Sprintf("%s: %s in %s", partlyApplied, strings.Join(tables, ", "), c.GTID)
-			err = errors.Join(w.mark(why), w.reload(inMemory))
+			err = errors.Join(w.files.markMisapplied(why), w.reload(inMemory))
 		case !c.Nontransactional && !executed.Contains(c.after):
 			undecided = append(undecided, c)
 		}
@@ -249,26 +248,6 @@ func (w *cutoffWatch) nontransactional(ctx context.Context, c binlog.Change) (ta
 		}
 	}
 	return tables, inMemory, nil
-}
-
-// mark has the data compared with the primary's. As after a crash, the replica is rebuilt if they differ, unless they
-// were in doubt for another reason already.
-func (w *cutoffWatch) mark(why string) error {
-	if w.files.cfg.InspectOnly {
-		return nil
-	}
-	earlier, doubted := statefile.Unverified.In(w.files.cfg.DataDir).Mark()
-	if strings.Contains(earlier, why) {
-		return nil
-	}
-	w.files.log.Warn("this server's data must be compared with the primary's", "why", why)
-	if len(earlier) > 0 {
-		why = earlier + "; " + why
-	}
-	if err := datadir.MarkUnverified(w.files.cfg.DataDir, why); err != nil || doubted {
-		return err
-	}
-	return statefile.Crashed.In(w.files.cfg.DataDir).Write(nil)
 }
 
 // reload has MEMORY tables read from the primary again, because a comparison leaves them out.

@@ -16,6 +16,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/config/host"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/internal/wire"
 	"ha/mysqlctl"
@@ -32,8 +33,8 @@ const (
 // member returns this node's member record, without the fields that the cluster's oldest agents do not support.
 func (svc *Service) member() raftfsm.Member {
 	c, s := svc.Config, svc.Cluster.State()
-	// Fitness refuses a replica with a partly applied change too, but lets an operator accept the loss.
-	unproven := !c.Witness && host.Unverified(c) && mysqlctl.PartlyApplied(c.MySQL.DataDir) == ""
+	// Fitness refuses a replica that a crash or its applier has put in doubt too, but lets an operator accept the loss.
+	unproven := !c.Witness && host.Unverified(c) && !statefile.Crashed.In(c.MySQL.DataDir).Marked()
 	m := raftfsm.Member{ID: svc.ID, Name: c.Name, Address: c.Advertise, Witness: c.Witness,
 		Zone: c.Zone, Priority: c.Priority, NoPromote: c.NoPromote || unproven}
 	if c.Role == config.RoleFollower {

@@ -148,7 +148,6 @@ func (e *executor) execute(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 		err = e.dispatchWitness(ctx, o, a)
 	} else {
 		err = e.dispatch(ctx, o, a)
-		e.reportPartlyApplied(ctx, o.Op)
 	}
 	e.cfg.Step("done " + string(o.Op))
 	if err != nil && errors.Is(context.Cause(ctx), errSuperseded) {

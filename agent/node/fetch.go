@@ -69,14 +69,6 @@ func (e *executor) refusePartlyApplied() error {
 	return nil
 }
 
-// reportPartlyApplied tells the coordinator that this server is unfit, ahead of an answer on which it would promote it.
-func (e *executor) reportPartlyApplied(ctx context.Context, op raftfsm.Op) {
-	precedesPromotion := op == raftfsm.OpSeal || op == raftfsm.OpPrepare
-	if precedesPromotion && mysqlctl.PartlyApplied(e.cfg.MysqlDir) != "" {
-		e.obs.ReportNow(ctx)
-	}
-}
-
 // Fetch makes a server replicate from src until it has received the transactions in set, and then stops the I/O
 // thread. It fails if the transfer stalls, but leaves the thread running, so that another call resumes the transfer.
 func Fetch(ctx context.Context, replica mysqld.Replica, monitor mysqld.Monitor, src mysqlctl.Source, set gtid.Set) error {
