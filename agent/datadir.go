@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 
-	"ha/agent/clocks"
 	"ha/agent/cluster"
 	"ha/agent/node/lease"
 	"ha/internal/api/locate"
@@ -61,7 +60,7 @@ func checkTokenFile(dir string, fresh bool) error {
 // makePrivate removes other users' access to the agent's files, which contain passwords. It also restricts
 // data_dir itself, which may have been created with any mode, unless other programs keep files there.
 func makePrivate(c *config.Config) error {
-	own := append(raftnode.Files(), lease.TokenFile, locate.PeersFile, locate.PeersFile+".tmp", locate.NoteFile, clocks.RecordFile)
+	own := append(raftnode.Files(), lease.TokenFile, locate.PeersFile, locate.PeersFile+".tmp", locate.NoteFile, statefile.Clock.Name)
 	for _, name := range own {
 		if err := raftnode.MakePrivate(filepath.Join(c.DataDir, name)); err != nil {
 			return err

@@ -16,12 +16,10 @@ import (
 	"ha/agent/component"
 	"ha/agent/node/lease"
 	"ha/internal/coded"
+	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )
-
-// RecordFile, in data_dir, records the steps of this host's clock.
-const RecordFile = "clock.json"
 
 const (
 	checkEvery = 15 * time.Second
@@ -63,7 +61,7 @@ func open(env *component.Env, read func() reading) *Service {
 	return svc
 }
 
-func (svc *Service) path() string { return filepath.Join(svc.env.Config.DataDir, RecordFile) }
+func (svc *Service) path() string { return filepath.Join(svc.env.Config.DataDir, statefile.Clock.Name) }
 
 // Run compares the clocks until ctx is done.
 func (svc *Service) Run(ctx context.Context) error {

@@ -3,14 +3,11 @@
 package clocks
 
 import (
-	"encoding/json"
 	"errors"
-	"io/fs"
-	"os"
 	"slices"
 	"time"
 
-	"ha/internal/fsutil"
+	"ha/internal/statefile"
 )
 
 const (
@@ -99,13 +96,9 @@ func (r *record) moved(age time.Duration) (sum time.Duration) {
 // loadRecord reads the record. With an error, it returns one that assumes a large step.
 func loadRecord(path string, now reading) (record, error) {
 	fresh := record{Format: recordFormat, Last: now}
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
+	r, found, err := statefile.ReadJSON[record](statefile.Clock.At(path))
+	if !found {
 		return fresh, nil
-	}
-	var r record
-	if err == nil {
-		err = json.Unmarshal(text, &r)
 	}
 	if err == nil && (r.Format != recordFormat || r.Last.Wall.IsZero()) {
 		err = errors.New("unknown format")
@@ -118,9 +111,5 @@ func loadRecord(path string, now reading) (record, error) {
 }
 
 func (r *record) save(path string) error {
-	text, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	return fsutil.ReplaceDurably(path, text, 0o600)
+	return statefile.Clock.At(path).WriteJSON(r)
 }

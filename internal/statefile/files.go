@@ -18,6 +18,9 @@ const (
 
 // The files in the agent's data_dir. Package raftnode names those of the Raft store.
 var (
+	Clock = declare(File{Name: "clock.json", Place: Agent, Durable: true, Key: "last",
+		Holds:     "the steps of this host's clock",
+		IfDamaged: "a single host keeps backups and logs for another retention period"})
 	NodeID = declare(File{Name: "node-id", Place: Agent, Durable: true,
 		Holds:     "the node's identity",
 		IfDamaged: noStart,
