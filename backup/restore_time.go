@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -21,8 +20,6 @@ const (
 	// Logs without a summary of their times are read up to lookAhead after the restore's time, and one further.
 	// Of the later ones, the planner knows the first commit.
 	lookAhead = 2 * time.Hour
-	// maxStops limits the GTIDs that are offered in place of a time.
-	maxStops = 4
 	// noteEvery is how often the reading reports its progress.
 	noteEvery = 10 * time.Second
 )
@@ -40,16 +37,20 @@ func (r *Restore) askPlanner(ctx context.Context, req plan.Request) (refusal err
 		if r.readTimes(ctx, logs) {
 			continue
 		}
-		stops, leftOut := r.findStops(ctx, have, logs)
-		offer := "--until " + strings.Join(stops, " or ")
+		stops := r.findStops(ctx, have, logs)
+		if refusal == nil {
+			refusal = stops.Check(r.Until.Time)
+			isUnclear = refusal != nil
+		}
+		offer := "--until " + strings.Join(stops.Candidates, " or ")
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case isUnclear && len(stops) > 0:
+		case isUnclear && len(stops.Candidates) > 0:
 			e := coded.From(refusal)
 			return e.WithHint("%s. Candidates: %s", e.Hint, offer)
-		case refusal == nil && leftOut != "":
-			r.note("warning: the commit times are out of order, as after a long statement: " + leftOut +
+		case refusal == nil && stops.LeftOut != "":
+			r.note("warning: the commit times are out of order: " + stops.LeftOut +
 				" is dated before --until, but follows a later commit and is left out. To choose the place yourself, use " + offer)
 		}
 		return refusal
@@ -88,31 +89,19 @@ func (r *Restore) noteUnchecked(ctx context.Context, step plan.Step, err error) 
 	}
 }
 
-// findStops lists the transactions at which the commit times pass the restore's time. leftOut is the first
-// transaction that is dated earlier but follows one of them.
-func (r *Restore) findStops(ctx context.Context, have gtid.Set, logs []plan.Step) (stops []string, leftOut string) {
-	past := false
+// findStops reads the transactions around the restore's time.
+func (r *Restore) findStops(ctx context.Context, have gtid.Set, logs []plan.Step) *plan.Stops {
+	stops := new(plan.Stops)
 	for _, step := range logs {
 		limit := r.Until.Limit(step.After)
-		crosses := slices.ContainsFunc(step.Times(), func(run binlog.Run) bool {
-			return past && run.From.Before(limit) || !past && !run.To.Before(limit)
-		})
-		if !crosses || len(stops) == maxStops || have.Contains(step.After) {
+		if have.Contains(step.After) || stops.Skip(step.Times(), limit) {
 			continue
 		}
 		err := archive.EachCommit(ctx, r.catalog.logs[step.Archive], step.Name, func(h binlog.TxHeader) {
 			lost := !step.Within.IsEmpty() && !step.Within.Has(h.UUID, h.Tag, h.Number)
-			if lost || have.Has(h.UUID, h.Tag, h.Number) {
-				return
+			if !lost && !have.Has(h.UUID, h.Tag, h.Number) {
+				stops.Add(h, limit)
 			}
-			early := h.At.Before(limit)
-			if !early && !past && len(stops) < maxStops {
-				stops = append(stops, fmt.Sprintf("%s (dated %s)", &h, stamp(h.At)))
-			}
-			if early && past && leftOut == "" {
-				leftOut = h.String()
-			}
-			past = !early
 		})
 		if err != nil {
 			r.noteUnchecked(ctx, step, err)
@@ -120,5 +109,5 @@ func (r *Restore) findStops(ctx context.Context, have gtid.Set, logs []plan.Step
 		}
 		have = have.Union(step.After) // the next log may overlap this one
 	}
-	return stops, leftOut
+	return stops
 }

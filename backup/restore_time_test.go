@@ -19,22 +19,26 @@ import (
 func TestRestoreWithMisdatedCommits(t *testing.T) {
 	ctx := mysqltest.Ctx(t, 5*time.Minute)
 	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
-	commit := func(wrongBy time.Duration) string {
+	commitAt := func(date time.Time) string {
 		before := n.MustStatus().Executed
 		set := mysqltest.ByFlavor(t, "SET original_commit_timestamp = %d000000", "SET timestamp = %d")
-		if wrongBy == 0 {
+		if date.IsZero() {
 			must(t, n.Insert(ctx, "right"))
 		} else {
-			inSession(t, n, fmt.Sprintf(set, time.Now().Add(wrongBy).Unix()), "INSERT INTO app.t (v) VALUES ('wrong')")
+			inSession(t, n, fmt.Sprintf(set, date.Unix()), "INSERT INTO app.t (v) VALUES ('wrong')")
 		}
 		return Until{GTID: n.MustStatus().Executed.Beyond(before)}.Transaction()
 	}
+	commit := func(wrongBy time.Duration) string {
+		if wrongBy == 0 {
+			return commitAt(time.Time{})
+		}
+		return commitAt(time.Now().Add(wrongBy))
+	}
 	path, _ := backUp(t, n)
-	var notes string
 	restoreTo := func(at time.Time) *Restore {
-		notes = ""
 		return &Restore{Server: mysqltest.Config(t, t.TempDir()), StartTimeout: time.Minute, Backup: path, Logs: n.Config.DataDir,
-			Until: Until{Time: at}, Member: true, Log: mysqltest.Logger(t), Note: func(text string) { notes += text }}
+			Until: Until{Time: at}, Member: true, Log: mysqltest.Logger(t)}
 	}
 	refused := func(at time.Time, offers string) {
 		t.Helper()
@@ -44,14 +48,13 @@ func TestRestoreWithMisdatedCommits(t *testing.T) {
 		}
 	}
 
-	if mysqltest.OnMariaDB(t) {
-		at := mysqltest.Moment(t)
-		commit(0)
-		long := commit(-20 * time.Second)
-		if _, err := restoreTo(at).dryRun(ctx); err != nil || !strings.Contains(notes, long+" is dated before") {
-			t.Errorf("after a long statement: %v, with the notes %q", err, notes)
-		}
-	}
+	// This step is too small to show in the summary of a log.
+	step := mysqltest.ByFlavor(t, time.Second, 3*time.Second)
+	base := time.Now().Truncate(time.Second).Add(time.Second)
+	commitAt(base.Add(step))
+	commitAt(base)
+	time.Sleep(time.Until(base.Add(step)))
+	refused(base.Add(time.Second), commit(0))
 
 	commit(0)
 	at := mysqltest.Moment(t)

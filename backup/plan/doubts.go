@@ -194,11 +194,12 @@ type UnclearTime struct {
 
 func (e *UnclearTime) Error() string { return e.text }
 
+const gtidHint = "give --until the GTID of the first transaction to leave out; `ha binlog search` lists them in their true order"
+
 func (t *timeline) refuse(d *doubt, k *Backup, at time.Time) *coded.Error {
 	text := fmt.Sprintf("cannot tell which transactions were committed before %s: %s (a clock was wrong, "+
 		"or a session set its own timestamp)", stamp(at), d)
-	return coded.Refused(coded.CodeClock, "%w", &UnclearTime{*k, t.since(k), text}).
-		WithHint("give --until the GTID of the first transaction to leave out; `ha binlog search` lists them in their true order")
+	return coded.Refused(coded.CodeClock, "%w", &UnclearTime{*k, t.since(k), text}).WithHint(gtidHint)
 }
 
 // Misdated says why the coming moments of a history cannot be restored by time until a new backup is taken, or returns "".
