@@ -88,6 +88,12 @@ CREATE TABLE t (id INT PRIMARY KEY, ts TIMESTAMP, day DATE AS (DATE(ts)) STORED)
 	{name: "a new column", create: twins, mistake: deleteAll, since: "ALTER TABLE t ADD n INT DEFAULT 5",
 		want: "1 0 5,2 0 5", report: "passed its test"},
 	{name: "a dropped column", create: twins, mistake: deleteAll, since: "ALTER TABLE t DROP a", want: "1,2", report: "could not be tested"},
+	{name: "a type that rounds", create: "CREATE TABLE t (id INT PRIMARY KEY, a DECIMAL(5,2)); INSERT INTO t VALUES (1, 1.26)",
+		mistake: deleteAll, since: "ALTER TABLE t MODIFY a DECIMAL(5,1)", want: "1 1.3", listed: "(1)", report: "could not be tested"},
+	{name: "reordered members", create: "CREATE TABLE t (id INT PRIMARY KEY, a ENUM('x', 'y')); INSERT INTO t VALUES (1, 'x'), (2, 'x')",
+		mistake: "DELETE FROM t WHERE id = 1; UPDATE t SET a = 'y'", since: "ALTER TABLE t MODIFY a ENUM('y', 'z', 'x')", want: "1 x,2 x"},
+	{name: "a binary key that ends in zeros", mistake: updateAll, query: "SELECT HEX(id), a FROM t", want: "610000 1",
+		create: "CREATE TABLE t (id BINARY(3) PRIMARY KEY, a INT); INSERT INTO t VALUES ('a', 1)"},
 	{name: "orphans are counted", create: fourRows + children, mistake: deleteAll, since: "INSERT INTO t VALUES (1, 9, 9)",
 		query: "SELECT * FROM c", want: "8 2", listed: "(1)(7)", report: "also leaves out 1 row"},
 }
@@ -105,13 +111,19 @@ func TestProof(t *testing.T) {
 		s.checkReversal("dates", reversal{mistake: deleteAll, refused: "in `j`",
 			create: "CREATE TABLE t (id INT PRIMARY KEY, j JSON); INSERT INTO t VALUES (1, JSON_ARRAY(DATE '2020-01-01'))"})
 	})
+	run("the FLOAT default of an empty table", func(s *server) {
+		s.both("CREATE DATABASE digits; CREATE TABLE digits.t (id INT PRIMARY KEY, f FLOAT NOT NULL DEFAULT 16777216)")
+		s.mysql(s.reversed("digits", "t", reversal{mistake: "DROP TABLE t", logged: dropLogged}).SQL)
+		s.returns("INSERT INTO digits.t (id) VALUES (1); SELECT f + 0e0 FROM digits.t", "16777216")
+	})
 	run("a dropped table keeps what the server prints with losses", func(s *server) {
 		s.both("CREATE DATABASE lossy; USE lossy;" + votes + `ALTER TABLE t ADD v VARCHAR(9) DEFAULT 'a👍',
+ADD f FLOAT DEFAULT 1.2345678, ADD h FLOAT NOT NULL DEFAULT -16777216, ADD i FLOAT DEFAULT (1.5),
 ADD b BINARY(2) DEFAULT 0xff00, ADD w CHAR(1) CHARSET utf16 DEFAULT '👍', ADD x TEXT DEFAULT ('é👍'),
 ADD g VARCHAR(20) AS (CONCAT(v, '🔥')), ADD CONSTRAINT polite CHECK (v <> '👎');
 CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.v = CONCAT(NEW.v, '🙂')`)
 		const probe = `USE lossy; BEGIN; INSERT INTO t (id) VALUES (3); UPDATE IGNORE t SET v = '👎' WHERE id = 1;
-SELECT id, e, s, v, HEX(b), w, x, g FROM t; ROLLBACK`
+SELECT id, e, s, v, f + 0e0, h + 0e0, i, HEX(b), w, x, g FROM t; ROLLBACK`
 		want := strings.TrimSpace(s.mysql(probe))
 		s.mysql(s.reversed("lossy", "t", reversal{mistake: "DROP TABLE t", logged: dropLogged}).SQL)
 		s.returns(probe, want)

@@ -17,6 +17,9 @@ var (
 	seedCount = flag.Uint64("undo.seeds", 30, "the number of its seeds")
 )
 
+// timedEvery says which seeds also restore their table to a time.
+const timedEvery = 4
+
 // lenient lets a session store every odd value.
 const lenient = "SET sql_mode = 'ALLOW_INVALID_DATES', time_zone = '+00:00'; "
 
@@ -125,9 +128,7 @@ func (s *server) checkRandomTable(t *randomTable) string {
 			s.t.Logf("%smistake: %s\nlater: %s", t.create, c.mistake, c.since)
 		}
 	}()
-	dump := func(where string) string {
-		return strings.Join(slices.Sorted(strings.Lines(s.mysql(use+t.dump+where))), "")
-	}
+	dump := func(where string) string { return s.sorted(use + t.dump + where) }
 	s.both("CREATE DATABASE random CHARSET utf8mb4; " + use + t.create)
 	want := dump(remaining)
 	r, err := s.reverse("random", "t", c)
@@ -154,12 +155,38 @@ func (s *server) checkRandomTable(t *randomTable) string {
 	return outcome
 }
 
+// checkRandomTime checks the SQL for a time, which the job does not test. It may fail or warn, but not be silently wrong.
+func (s *server) checkRandomTime(t *randomTable) string {
+	defer s.mysql("DROP DATABASE IF EXISTS timed; DROP DATABASE IF EXISTS timed_restored")
+	const use = "USE timed; " + lenient
+	var want string
+	r, err := s.restore(s.t.Context(), "timed", lenient+t.create, func() {
+		want = s.sorted(use + t.dump + "; DELETE FROM t WHERE n < 2")
+	})
+	if err != nil {
+		s.t.Fatalf("%v\n%s", err, t.create)
+	}
+	out, err := s.client(r.SQL)
+	if err != nil || r.Tables[0].InexactJSON > 0 {
+		s.t.Logf("%s%s", r.Text(), out)
+		return "reported"
+	}
+	if got := s.sorted(use + t.dump); got != want {
+		s.t.Fatalf("got:\n%swant:\n%s%s%s", got, want, r.Text(), t.create)
+	}
+	return "exact"
+}
+
+func (s *server) sorted(query string) string {
+	return strings.Join(slices.Sorted(strings.Lines(s.mysql(query))), "")
+}
+
 // An undo is exact or refused. The test runs the SQL with the server's own client, and compares the rows itself.
 func TestRandomTables(t *testing.T) {
 	run := startPair(t)
 	var families [][]columnType
 	var collations []string
-	outcomes := map[string]uint64{}
+	outcomes, timed := map[string]uint64{}, map[string]uint64{}
 	for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
 		run(fmt.Sprint("seed ", seed), func(s *server) {
 			if families == nil {
@@ -169,11 +196,15 @@ func TestRandomTables(t *testing.T) {
 WHERE IS_DEFAULT = 'Yes' OR COLLATION_NAME RLIKE '_bin$|^utf.*(german2|turkish)' ORDER BY 1`))
 			}
 			outcomes[s.checkRandomTable(newRandomTable(seed, families, collations))]++
+			if seed%timedEvery == 0 {
+				timed[s.checkRandomTime(newRandomTable(seed, families, collations))]++
+			}
 		})
 	}
 	exact, refused := outcomes["exact"], outcomes["refused"]
 	t.Logf("%d exact, %d refused (%.1f %%), %d mistakes changed no row",
 		exact, refused, 100*float64(refused)/float64(max(exact+refused, 1)), outcomes["unchanged"])
+	t.Logf("to a time: %d exact, %d with an error or a warning", timed["exact"], timed["reported"])
 	if exact+refused >= 20 && refused > exact/3 {
 		t.Error("more than a quarter of the mistakes were refused")
 	}

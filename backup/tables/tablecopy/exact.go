@@ -1,5 +1,5 @@
 // This file reads the parts of a definition that the server prints with losses. SHOW CREATE TABLE and
-// information_schema convert the members of an ENUM or SET and default values to utf8mb3.
+// information_schema convert the members of an ENUM or SET and default values to utf8mb3, and round a FLOAT.
 
 package tablecopy
 
@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -87,6 +88,9 @@ func locate(body string, c column) (printedColumn, error) {
 
 // correctColumn replaces doubtful members and defaults with the values that a column derived from c really stores.
 func (s *Session) correctColumn(ctx context.Context, t *Table, c *column) error {
+	if c.kind == "float" {
+		return s.readFloatDefault(ctx, t, c)
+	}
 	isString := c.charset != "" || c.isBinary()
 	if !isString && !c.hasMembers() {
 		return nil
@@ -115,6 +119,47 @@ func (s *Session) correctColumn(ctx context.Context, t *Table, c *column) error 
 		c.exactType = c.kind + "(" + members + ")"
 	}
 	return nil
+}
+
+// readFloatDefault finds the digits that a printed default lacks. A derived column lacks them too.
+func (s *Session) readFloatDefault(ctx context.Context, t *Table, c *column) error {
+	printed, isNumber := parseFloat(c.defaultText)
+	if !isNumber || c.computedDefault {
+		return nil
+	}
+	// Unlike a selected value, a constant condition is evaluated even if the table is empty. This one is always true.
+	condition := "ABS(@ha_default := DEFAULT(" + quote(c.name) + ") + 0e0) + 1"
+	if err := s.exec(ctx, "SET @ha_default = NULL", "SELECT 1 FROM "+t.SQL()+" WHERE "+condition+" LIMIT 1"); err != nil {
+		return err
+	}
+	values, err := s.column(ctx, "SELECT @ha_default")
+	if err != nil {
+		return err
+	}
+	if stored, known := parseFloat(values[0]); known && stored != printed {
+		c.exactDefault = strconv.FormatFloat(stored, 'e', -1, 64)
+	}
+	return nil
+}
+
+func parseFloat(text string) (float64, bool) {
+	value, err := strconv.ParseFloat(text, 32)
+	return value, err == nil
+}
+
+func (t *Table) roundedDefaults() []column {
+	return slices.DeleteFunc(slices.Clone(t.columns), func(c column) bool { return c.exactDefault == "" })
+}
+
+// restoreDigits returns the statement that corrects the rounded defaults. Any later ALTER TABLE can round them again.
+func (t *Table) restoreDigits() string {
+	changes := joined(t.roundedDefaults(), ", ", func(c column) string {
+		return "ALTER " + quote(c.name) + " SET DEFAULT " + c.exactDefault
+	})
+	if changes == "" {
+		return ""
+	}
+	return "ALTER TABLE " + t.SQL() + " " + changes + ";\n"
 }
 
 // memberNumbers returns the numeric values of the first n members.

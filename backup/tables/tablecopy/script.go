@@ -22,10 +22,10 @@ type Script struct {
 	sequences []Name
 	versioned bool // a system-versioned table is altered
 	// These are the parts of the script, in order.
-	defaults, checks, renames, foreignKeys, triggers string
-	repairs                                          []repair
-	reversals                                        []*Reversal   // row by row
-	groups                                           [][]*Reversal // each in one transaction
+	defaults, checks, renames, foreignKeys, digits, triggers string
+	repairs                                                  []repair
+	reversals                                                []*Reversal   // row by row
+	groups                                                   [][]*Reversal // each in one transaction
 }
 
 // NewScript returns an empty script for this server.
@@ -56,7 +56,7 @@ func addTo(n Name, constraints []string) string {
 // Recreate adds the statements that turn a copy into the dropped table t, with its constraints, triggers and sequences.
 func (s *Script) Recreate(t *Table, copied Name, schemaOptions string) {
 	use := "USE " + quote(t.Schema) + ";\n"
-	s.versioned = s.versioned || t.Versioned && len(t.constraints)+len(t.defaults) > 0
+	s.versioned = s.versioned || t.Versioned && len(t.constraints)+len(t.defaults)+len(t.roundedDefaults()) > 0
 	for _, q := range t.sequences {
 		if !slices.Contains(s.sequences, q.Name) {
 			s.sequences = append(s.sequences, q.Name)
@@ -81,6 +81,7 @@ func (s *Script) Recreate(t *Table, copied Name, schemaOptions string) {
 	}
 	s.checks += addTo(copied, checks) // this rebuilds the table and blocks writes, so it precedes the RENAME
 	s.foreignKeys += addTo(t.Name, keys)
+	s.digits += t.restoreDigits()
 	for _, g := range t.triggers {
 		end := ";;"
 		for strings.Contains(g.statement, end) {
@@ -148,6 +149,7 @@ func (s *Script) String() string {
 	if s.foreignKeys != "" {
 		text += comment("The foreign keys are added without checking the existing rows.") + withoutChecks(s.foreignKeys)
 	}
+	text += s.digits
 	if s.triggers != "" {
 		text += s.triggers + scriptMode
 	}

@@ -74,7 +74,9 @@ type column struct {
 	name, kind, fullType, charset string
 	collation, defaultText        string
 	exactType                     string // set by DescribeExactly if fullType may lack characters
+	exactDefault                  string // set by DescribeExactly if the body has the default of a FLOAT rounded
 	generated, virtual, nullable  bool
+	computedDefault               bool // MySQL evaluates the default as an expression
 	required                      bool // an INSERT must give a value
 	stamp                         bool // ON UPDATE CURRENT_TIMESTAMP
 	period                        bool // the start or end of a version in a system-versioned table
@@ -107,7 +109,8 @@ func (t *Table) Omitted() []string {
 		m := constraint.FindStringSubmatch(",\n  " + text)
 		return strings.ToLower(m[2]) + " " + m[1]
 	}), mapped(t.triggers, func(g trigger) string { return "trigger " + quote(g.name) }),
-		mapped(t.defaults, func(d sequenceDefault) string { return "the default of " + quote(d.column) }))
+		mapped(t.defaults, func(d sequenceDefault) string { return "the default of " + quote(d.column) }),
+		mapped(t.roundedDefaults(), func(c column) string { return "the last digits of the default of " + quote(c.name) }))
 }
 
 // Exists reports whether a schema, table or view has the name.
@@ -176,8 +179,9 @@ func (s *Session) readColumns(ctx context.Context, t *Table) error {
 	for _, r := range rows {
 		t.columns = append(t.columns, column{name: r[0], kind: r[1], fullType: r[2], charset: r[3], defaultText: r[6],
 			collation: r[7], nullable: r[8] == "YES", stamp: strings.Contains(strings.ToLower(r[5]), "on update"),
-			required:  r[8] == "NO" && r[9] == "1" && r[4] == "" && !strings.Contains(r[5], "auto_increment"),
-			generated: r[4] != "", virtual: strings.Contains(r[5], "VIRTUAL"), period: r[4] == rowStart || r[4] == rowEnd})
+			required:        r[8] == "NO" && r[9] == "1" && r[4] == "" && !strings.Contains(r[5], "auto_increment"),
+			computedDefault: strings.Contains(r[5], "DEFAULT_GENERATED"),
+			generated:       r[4] != "", virtual: strings.Contains(r[5], "VIRTUAL"), period: r[4] == rowStart || r[4] == rowEnd})
 	}
 	return err
 }

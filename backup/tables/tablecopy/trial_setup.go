@@ -18,6 +18,9 @@ func (t *Table) extends(old *Table) bool {
 		if !ok || now.generated != c.generated || now.collation != c.collation || now.stamp != c.stamp {
 			return false
 		}
+		if !sameText(c, now) { // the new type may round the old values without an error
+			return false
+		}
 	}
 	sameKey := func(a, b foreignKey) bool { return a.id() == b.id() && a.parent == b.parent }
 	return t.keyName == old.keyName && t.Versioned == old.Versioned &&
