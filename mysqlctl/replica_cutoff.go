@@ -44,6 +44,8 @@ type cutoffWatch struct {
 	examined fs.FileInfo // the last file of the relay log, when its end was last examined
 	current  *os.File    // the file that the receiver writes; it stays readable when the applier has purged it
 	pending  []cutoff
+	applying bool // MariaDB's applier was running when it was last seen
+	parallel bool // and had worker threads
 }
 
 // cutoff is an interrupted change that has not been judged for good. It stays pending until the applier has executed the
@@ -60,6 +62,9 @@ func (w *cutoffWatch) receiverStopped(ctx context.Context, received, executed gt
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if err := w.noticeStop(ctx); err != nil {
+		return err
+	}
 	changes, err := w.read(func(names []string) ([]binlog.Change, error) {
 		last, err := os.Stat(names[len(names)-1])
 		if err != nil || binlog.Unchanged(w.examined, last) {
@@ -80,18 +85,58 @@ func (w *cutoffWatch) receiverStopped(ctx context.Context, received, executed gt
 	return w.judge(ctx, executed)
 }
 
-// polled notices that MySQL's receiver has reconnected in the middle of a transaction. It begins a new file then.
-// MariaDB's receiver continues the transaction where it was cut off.
+// lookAtApplier must precede and follow each start of a replication thread by ha, and follow each stop of the applier.
+func (w *cutoffWatch) lookAtApplier(ctx context.Context) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.noticeStop(ctx)
+}
+
+// noticeStop examines the next transaction once MariaDB's parallel applier has stopped, whoever has stopped it. Such an
+// applier abandons the transaction that it is handing to a worker, without an error. The caller holds w.mu.
+func (w *cutoffWatch) noticeStop(ctx context.Context) error {
+	fl := w.conn.flavor()
+	if fl.Has(flavor.KeepsRelayLog) || w.files.cfg.InspectOnly || w.files.cfg.ServerID == ReplayServerID {
+		return nil
+	}
+	a, err := fl.ApplierStatus(ctx, w.conn.read)
+	if err != nil {
+		return err
+	}
+	abandoned := w.applying && w.parallel && a.Running == 0 && a.Error.Number == 0
+	if abandoned && !a.Drained() {
+		w.add(w.next(a.Executed), a.Executed)
+	}
+	w.applying, w.parallel = a.Running > 0, a.Parallel
+	return w.judge(ctx, a.Executed)
+}
+
+// polled notices what has happened to the replication threads without ha.
 func (w *cutoffWatch) polled(ctx context.Context, st *Status) {
-	if !w.conn.flavor().Has(flavor.KeepsRelayLog) || !w.mu.TryLock() {
+	if !w.mu.TryLock() {
 		return
 	}
 	defer w.mu.Unlock()
+	var err error
+	applying := st.Replica != nil && st.Replica.SQLState == "Yes"
+	if w.conn.flavor().Has(flavor.KeepsRelayLog) {
+		err = w.noticeReconnect(ctx, st)
+	} else if applying != w.applying {
+		err = w.noticeStop(ctx)
+	}
+	if err != nil {
+		w.files.log.Debug("cannot tell yet whether a change was partly applied", "err", err)
+	}
+}
+
+// noticeReconnect notices that MySQL's receiver has reconnected in the middle of a transaction. It begins a new file then.
+// MariaDB's receiver continues the transaction where it was cut off. The caller holds w.mu.
+func (w *cutoffWatch) noticeReconnect(ctx context.Context, st *Status) error {
 	var names []string
 	if st.Replica != nil {
 		var err error
 		if names, err = w.relay.list(); err != nil || len(names) == 0 { // mysqld is rewriting the index
-			return
+			return nil
 		}
 	}
 	if closed := w.current; closed != nil && (len(names) == 0 || !isFile(closed, names[len(names)-1])) {
@@ -109,19 +154,20 @@ func (w *cutoffWatch) polled(ctx context.Context, st *Status) {
 	if w.current == nil && len(names) > 0 {
 		w.current, _ = os.Open(names[len(names)-1]) // the next poll tries again
 	}
-	if err := w.judge(ctx, st.Executed); err != nil {
-		w.files.log.Debug("cannot tell yet whether a change was partly applied", "err", err)
-	}
+	return w.judge(ctx, st.Executed)
 }
 
 // forget closes the file of a server that has stopped. Its data directory may be replaced before the next start.
-func (w *cutoffWatch) forget() {
+// It reports whether the server has stopped with a parallel applier running.
+func (w *cutoffWatch) forget() (abandoned bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.current != nil {
 		_ = w.current.Close()
 	}
-	w.current, w.pending = nil, nil
+	abandoned = w.applying && w.parallel
+	w.current, w.pending, w.applying = nil, nil, false
+	return abandoned
 }
 
 func isFile(f *os.File, name string) bool {
@@ -262,11 +308,11 @@ func (w *cutoffWatch) reload(tables []MemoryTable) error {
 	return w.refills.writeRefill(record)
 }
 
-// beforeStart returns the check to run once the server has started. A crash may have interrupted its applier.
+// beforeStart returns the check to run once the server has started. A crash or a shutdown may have interrupted its applier.
 func (w *cutoffWatch) beforeStart(fl flavor.Flavor, settings ownSettings) (check func(context.Context) error) {
-	w.forget()
+	abandoned := w.forget()
 	relayLogs, _ := w.files.logFiles(w.files.indexOf(settings.Relay, settings.ID))
-	if len(relayLogs) == 0 || w.files.cfg.InspectOnly || !w.crashed() {
+	if len(relayLogs) == 0 || w.files.cfg.InspectOnly || !(abandoned || w.crashed()) {
 		return func(context.Context) error { return nil }
 	}
 	var partial []binlog.Change

@@ -111,21 +111,32 @@ func TestApplierStoppedInsideChange(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
-	p.Exec("CREATE TABLE app.n (i INT)", "INSERT INTO app.n VALUES (0)"+strings.Repeat(",(0)", 499),
-		"CREATE TABLE app.m (v CHAR(36), KEY (v)) ENGINE=MyISAM")
-	mysqltest.CaughtUp(t, p, r)
-	r.Exec("STOP REPLICA SQL_THREAD")
-	p.Exec("INSERT INTO app.m SELECT UUID() FROM app.n a, app.n b")
-	must(t, r.Replica.WaitReceived(ctx, p.MustStatus().Executed))
-	r.Exec("START REPLICA SQL_THREAD")
-	polltest.Eventually(t, enough, "the first rows are applied", func() bool {
-		info, err := os.Stat(filepath.Join(r.Config.DataDir, "app", "m.MYD"))
-		return err == nil && info.Size() > 0
-	})
-	must(t, r.Replica.DiscardReceived(ctx))
-	rows, why := r.Value("SELECT COUNT(*) FROM app.m"), mysqlctl.PartlyApplied(r.Config.DataDir)
-	t.Log(rows, why)
-	if complete := rows == "250000"; complete == (why != "") {
-		t.Errorf("%s rows, and the mark is %q", rows, why)
+	p.Exec("CREATE TABLE app.n (i INT)", "INSERT INTO app.n VALUES (0)"+strings.Repeat(",(0)", 499))
+	stops := map[string]func(){"by ha": func() { must(t, r.Replica.DiscardReceived(ctx)) }}
+	if mysqltest.OnMariaDB(t) {
+		stops["by hand"] = func() { r.Exec("STOP SLAVE") }
+	}
+	for name, stop := range stops {
+		must(t, r.Replica.Follow(ctx, p.Source(), false))
+		p.Exec("DROP TABLE IF EXISTS app.m", "CREATE TABLE app.m (v CHAR(36), KEY (v)) ENGINE=MyISAM")
+		mysqltest.CaughtUp(t, p, r)
+		r.Exec("STOP REPLICA SQL_THREAD")
+		takeDoubt(t, r)
+		p.Exec("INSERT INTO app.m SELECT UUID() FROM app.n a, app.n b")
+		must(t, r.Replica.WaitReceived(ctx, p.MustStatus().Executed))
+		r.Exec("START REPLICA SQL_THREAD")
+		if why := takeDoubt(t, r); why != "" {
+			t.Errorf("%s: an applier that was stopped between transactions is doubted: %s", name, why)
+		}
+		polltest.Eventually(t, enough, "the first rows are applied", func() bool {
+			info, err := os.Stat(filepath.Join(r.Config.DataDir, "app", "m.MYD"))
+			return err == nil && info.Size() > 0
+		})
+		stop()
+		rows, why := r.Value("SELECT COUNT(*) FROM app.m"), takeDoubt(t, r)
+		t.Log(name, rows, why)
+		if complete := rows == "250000"; complete == (why != "") {
+			t.Errorf("%s: %s rows, and the mark is %q", name, rows, why)
+		}
 	}
 }

@@ -54,6 +54,9 @@ func (s *Replica) startThread(ctx context.Context, thread flavor.Threads) error 
 	if err := s.conn.awaitPending(ctx, flavor.ChangesChannel); err != nil {
 		return err
 	}
+	if err := s.monitor.cutoffs.lookAtApplier(ctx); err != nil {
+		return err
+	}
 	if err := s.settlePosition(ctx); err != nil {
 		return err
 	}
@@ -71,7 +74,10 @@ func (s *Replica) execStart(ctx context.Context, statement string) error {
 		return err
 	}
 	defer s.relay.discarding()()
-	return s.conn.exec(ctx, statement)
+	if err := s.conn.exec(ctx, statement); err != nil {
+		return err
+	}
+	return s.monitor.cutoffs.lookAtApplier(ctx)
 }
 
 func (s *Replica) resumeByGTID(ctx context.Context) error {

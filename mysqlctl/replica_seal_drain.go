@@ -170,7 +170,7 @@ func (s *Replica) StopApplier(ctx context.Context) error {
 	}
 	before, err := s.applier(ctx)
 	if before.Running == 0 || err == nil && before.Drained() {
-		return s.stopApplier(ctx)
+		return errors.Join(s.stopApplier(ctx), cutoffs.lookAtApplier(ctx))
 	}
 	// A parallel applier abandons the transaction that it is handing to a worker.
 	if len(cutoffs.next(before.Executed)) > 0 {
@@ -185,7 +185,7 @@ func (s *Replica) StopApplier(ctx context.Context) error {
 	if err == nil {
 		err = cutoffs.interrupted(ctx, cutoffs.next(after.Executed), after.Executed)
 	}
-	return errors.Join(stopErr, err)
+	return errors.Join(stopErr, err, cutoffs.lookAtApplier(ctx))
 }
 
 // stopApplier is StopApplier without the check for a partly applied change.

@@ -63,6 +63,7 @@ type ApplierStatus struct {
 	ServerID        uint32
 	Logged          gtid.Set // the GTIDs in the server's own binary log, which do not prove that it has applied them
 	Applied         gtid.Set // the position that the applier has recorded
+	Parallel        bool     // slave_parallel_threads is above 0
 	EnforcesOrder   bool     // gtid_strict_mode
 	ReordersDomains bool     // see ReplicaStatus.ReordersDomains
 }

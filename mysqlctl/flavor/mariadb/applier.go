@@ -19,7 +19,8 @@ func (applier) ApplierStatus(ctx context.Context, q flavor.Querier) (flavor.Appl
 	a := flavor.ApplierStatus{
 		Received: p.received, Executed: p.executed(), Partial: p.partial(),
 		Channels: len(p.channels), Running: p.appliers(), Receivers: p.receivers(), ByPosition: !p.byGTID(), Skips: p.skips(),
-		ServerID: p.serverID, Logged: p.logged, Applied: p.applied, EnforcesOrder: p.strict, ReordersDomains: p.reordersDomains(),
+		ServerID: p.serverID, Logged: p.logged, Applied: p.applied,
+		Parallel: p.parallel, EnforcesOrder: p.strict, ReordersDomains: p.reordersDomains(),
 	}
 	for _, c := range p.channels {
 		if e := flavor.ReplicaStatusOf(c).SQLError; e.Number != 0 {
