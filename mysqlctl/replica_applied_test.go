@@ -209,4 +209,11 @@ func TestDomainsAreAppliedInOrder(t *testing.T) {
 	if v := overtake(); v != "newer" || checkApplied(t, r) {
 		t.Errorf("the corrected applier ends with %q, and the mark %q", v, takeDoubt(t, r))
 	}
+
+	p.Exec("SET GLOBAL slave_parallel_mode = optimistic")
+	must(t, r.Replica.ResetReplica(ctx))
+	must(t, p.Replica.Follow(ctx, r.Source(), false))
+	if checkApplied(t, p) {
+		t.Errorf("a former primary is doubted for its own writes: %s", takeDoubt(t, p))
+	}
 }

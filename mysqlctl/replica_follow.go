@@ -189,6 +189,9 @@ func (s *Replica) changeSource(ctx context.Context, statement func(Source, *flav
 
 // followFirst creates the replication channel on a server that has none, and starts the receiver.
 func (s *Replica) followFirst(ctx context.Context, src Source, ack bool) error {
+	if err := s.settlePosition(ctx); err != nil { // so that a former primary's writes are not taken for its applier's
+		return err
+	}
 	// Set the position first, because with a channel the server would count a stale one as executed.
 	if err := s.resumeByGTID(ctx); err != nil {
 		return err
