@@ -57,6 +57,7 @@ type Tracker struct {
 	polledAt  time.Duration
 	changes   uint64
 	doubtedAt time.Duration
+	unchecked relayLog // a log that could not be checked in time, and must be checked again
 }
 
 // Open reads what an earlier agent has saved. Call it before the agent changes anything on mysqld.
@@ -89,14 +90,18 @@ func (t *Tracker) checkRelayLog(last relayLog) {
 	}
 	continues := make(chan bool, 1)
 	go func() { continues <- last.continues() }()
+	var unchecked relayLog
 	select {
 	case ok := <-continues:
 		if !ok {
 			t.doubt(last.Path + " was discarded while the agent was not watching")
 		}
 	case <-time.After(timeout):
-		t.doubt("the disk of " + last.Path + " is not responding")
+		unchecked = last
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.unchecked = unchecked
 }
 
 // checkAfterGap checks the relay log if polls were missed, as when the agent was frozen.
@@ -104,6 +109,9 @@ func (t *Tracker) checkAfterGap(changes uint64) {
 	t.mu.Lock()
 	unwatched := t.cfg.Now()-t.polledAt > unwatchedAfter && changes == t.changes
 	last := t.record.Relay
+	if t.unchecked.Path != "" {
+		last, unwatched = t.unchecked, true
+	}
 	t.mu.Unlock()
 	if unwatched {
 		t.checkRelayLog(last)
@@ -138,7 +146,7 @@ func (t *Tracker) Lost(epoch, changes uint64, pos mysqlctl.Position) (set gtid.S
 	if !pos.All().Contains(t.record.Set) {
 		set = t.record.Set
 	}
-	return set, t.record.Incomplete
+	return set, t.record.Incomplete || t.unchecked.Path != ""
 }
 
 // Run keeps the record saved until ctx ends.
@@ -180,6 +188,7 @@ func (t *Tracker) save(exiting bool) {
 		t.record.Relay = newest
 	}
 	r := t.record
+	r.Incomplete = r.Incomplete || t.unchecked.Path != ""
 	grown := (t.behind || exiting) && !r.Set.Equal(t.saved.Set)
 	t.mu.Unlock()
 	if !grown && !r.supersedes(t.saved) {
