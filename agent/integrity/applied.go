@@ -25,26 +25,33 @@ func (svc *service) appliedLoop(ctx context.Context) {
 }
 
 // compareReaders has the primary compare the other replicas, if they may have replicated from this server's mismatched
-// binary log. They cannot notice that themselves. The primary records those that differ.
-func (svc *service) compareReaders(ctx context.Context, s *raftfsm.State, primary raftfsm.Member) {
+// binary log. They cannot notice that themselves. The primary records those that differ. The result is false while an
+// acker, which is what replicates from the target of a switchover, has not been compared.
+func (svc *service) compareReaders(ctx context.Context, s *raftfsm.State, primary raftfsm.Member) (done bool) {
 	if svc.admin == nil {
-		return
+		return true
 	}
 	if m, _ := svc.admin.Replica.Mismatch(); !m.Shared {
 		clear(svc.comparedReaders)
-		return
+		return true
 	}
+	done = true
 	for _, m := range s.DataMembers() {
 		if m.ID == svc.ID || m.ID == primary.ID || m.Follower || svc.comparedReaders[m.ID] {
 			continue
 		}
 		ask := api.AskVerify{Nodes: []string{string(m.ID)}}
-		_, err := verify.Ask(ctx, svc.Streams, primary.Address, ask, func(api.VerifyNote) {})
+		result, err := verify.Ask(ctx, svc.Streams, primary.Address, ask, func(api.VerifyNote) {})
 		if err != nil {
 			svc.Log.Warn("cannot compare a replica that may have replicated from this node", "node", m.Name, "err", err)
 		}
-		svc.comparedReaders[m.ID] = err == nil
+		decided := err == nil && (len(result.Differences) > 0 || len(result.Open) == 0)
+		svc.comparedReaders[m.ID] = decided
+		if !decided && s.IsAcker(m.ID) {
+			done = false
+		}
 	}
+	return done
 }
 
 // purgeMismatched must succeed before the data count as verified.

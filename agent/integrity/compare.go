@@ -42,13 +42,14 @@ func NewComparer(env *component.Env) *Comparer {
 
 // Routes adds two routes: one runs a comparison on the primary, and the other lets the primary read this node's data.
 func (cp *Comparer) Routes(mux *http.ServeMux) {
-	mux.HandleFunc("POST "+api.PathVerify, cp.handler(nil))
+	mux.HandleFunc("POST "+api.PathVerify, cp.handler(nil, nil))
 	mux.HandleFunc("POST "+api.PathData, verify.Data(cp.reader.Open, func() { cp.sums.Add(1) }))
 }
 
-// handler returns the HTTP handler that runs a data comparison. If w is not nil, the handler passes the result to w.
-func (cp *Comparer) handler(w *Watcher) http.HandlerFunc {
+// handler returns the HTTP handler that runs a data comparison. If w is not nil, the handler passes the result to w and done.
+func (cp *Comparer) handler(w *Watcher, done func(context.Context, time.Time, api.AskVerify, api.VerifyResult)) http.HandlerFunc {
 	return verify.Notes(func(ctx context.Context, q api.AskVerify, send func(api.VerifyNote)) {
+		began := time.Now()
 		var c Comparison
 		if w != nil {
 			c = w.BeginComparison()
@@ -62,6 +63,7 @@ func (cp *Comparer) handler(w *Watcher) http.HandlerFunc {
 		if w != nil {
 			s := cp.Cluster.State()
 			recordComparison(c, &s, q, result)
+			done(ctx, began, q, result)
 		}
 		send(api.VerifyNote{Result: &result})
 	})

@@ -59,6 +59,9 @@ func (svc *service) Run(ctx context.Context) error {
 
 func (svc *service) Problems() (out []raftfsm.Problem) {
 	if why, marked := statefile.Unverified.In(svc.Config.MySQL.DataDir).Mark(); marked {
+		if s := svc.Cluster.State(); s.External != nil && s.WithReceiverAsPrimary().Primary == svc.ID {
+			why += "; to compare it with its source, " + accountHint
+		}
 		out = append(out, raftfsm.Problem{Code: coded.CodeUnverified, Text: "its data has not been verified against the primary, so it does not acknowledge commits: " + why})
 	}
 	if svc.watcher == nil {
@@ -71,7 +74,7 @@ func (svc *service) Problems() (out []raftfsm.Problem) {
 
 // Routes replaces the route for `ha verify --data` with one that also records which members differ from the primary.
 func (svc *service) Routes(mux *http.ServeMux) {
-	mux.HandleFunc("POST "+api.PathVerify, svc.comparer.handler(svc.watcher))
+	mux.HandleFunc("POST "+api.PathVerify, svc.comparer.handler(svc.watcher, svc.trustIfEqualToSource))
 }
 
 // FillReport adds the watcher's findings. While members differ, it rules out a rebuild from the binary logs.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -99,7 +100,9 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 	case !doubted && r.Replica.Lag > verifyEvery: // the comparison is not urgent, so let the replica catch up first
 		return verifyEvery
 	}
-	svc.compareReaders(ctx, &s, p)
+	if !svc.compareReaders(ctx, &s, p) {
+		return retryAfterError
+	}
 	ask := api.AskVerify{Nodes: []string{string(svc.ID)}}
 	if !doubted {
 		ask.Share = backgroundShare
@@ -137,6 +140,10 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 		}
 	case doubted || len(result.Differences) > 0:
 		svc.Log.Warn("cannot verify this node's data against the primary", "why", reason)
+		if len(result.Differences) == 0 {
+			earlier, _ := statefile.Unverified.At(path).Mark()
+			reason = withPendingComparison(earlier, reason)
+		}
 		err = datadir.MarkUnverified(svc.Config.MySQL.DataDir, reason)
 	default:
 		svc.Log.Info("cannot verify the copy yet; keeping the old data", "why", reason)
@@ -145,6 +152,36 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 		svc.Log.Warn("cannot record the result of the comparison", "path", path, "err", err)
 	}
 	return again
+}
+
+// withPendingComparison adds to the reason for a doubt why no comparison has settled it, in place of an earlier such note.
+func withPendingComparison(doubt, why string) string {
+	const separator = "; still open: "
+	doubt, _, _ = strings.Cut(doubt, separator)
+	return doubt + separator + why
+}
+
+// trustIfEqualToSource ends the doubt about the node that replicates from an external source, if a comparison that began
+// at the given time has found all its data equal to that source's.
+func (svc *service) trustIfEqualToSource(ctx context.Context, began time.Time, q api.AskVerify, result api.VerifyResult) {
+	path := statefile.Unverified.In(svc.Config.MySQL.DataDir).String()
+	if !equalToSource(svc.Config.Name, q, result) || !host.Unverified(svc.Config) {
+		return
+	}
+	err := svc.purgeMismatched(ctx)
+	if err == nil && markedAt(path).Before(began) {
+		err = os.Remove(path)
+	}
+	if err != nil {
+		svc.Log.Warn("this node has its source's data, but stays unverified", "err", err)
+	}
+}
+
+// equalToSource reports whether the node that has run a comparison was itself compared, in full and without a finding.
+func equalToSource(name string, q api.AskVerify, result api.VerifyResult) bool {
+	ofNode := func(d api.Difference) bool { return d.Node == name }
+	compared := q.Outside && len(q.Tables) == 0 && slices.Contains(result.Nodes, name)
+	return compared && !slices.ContainsFunc(result.Differences, ofNode) && !slices.ContainsFunc(result.Open, ofNode)
 }
 
 // markedAt returns when the file that marks the data as unverified was written, or the zero time if there is none.

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"ha/internal/api"
 )
 
 func TestOperatorsComparisonEndsThePause(t *testing.T) {
@@ -31,4 +33,30 @@ func TestOperatorsComparisonEndsThePause(t *testing.T) {
 			t.Errorf("with a comparison of %s, the pause took %s", comparison, took)
 		}
 	})
+}
+
+func TestFailedComparisonKeepsTheReason(t *testing.T) {
+	once := withPendingComparison("a cut change", "the primary is away")
+	if got := withPendingComparison(once, "it lags"); got != "a cut change; still open: it lags" {
+		t.Error(got)
+	}
+}
+
+func TestEqualToSource(t *testing.T) {
+	whole, both := api.AskVerify{Outside: true}, []string{"n1", "n2"}
+	for name, c := range map[string]struct {
+		ask    api.AskVerify
+		result api.VerifyResult
+		want   bool
+	}{
+		"another node differs": {whole, api.VerifyResult{Nodes: both, Differences: []api.Difference{{Node: "n2"}}}, true},
+		"it differs":           {whole, api.VerifyResult{Nodes: both, Differences: []api.Difference{{Node: "n1"}}}, false},
+		"a table is left open": {whole, api.VerifyResult{Nodes: both, Open: []api.Difference{{Node: "n1"}}}, false},
+		"it was the reference": {whole, api.VerifyResult{Nodes: []string{"n2"}}, false},
+		"one table":            {api.AskVerify{Outside: true, Tables: []string{"a.b"}}, api.VerifyResult{Nodes: both}, false},
+	} {
+		if got := equalToSource("n1", c.ask, c.result); got != c.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
 }
