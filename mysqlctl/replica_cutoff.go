@@ -46,6 +46,7 @@ type cutoffWatch struct {
 	pending  []cutoff
 	applying bool // MariaDB's applier was running when it was last seen
 	parallel bool // and had worker threads
+	sealed   bool // ha is stopping it, and had stopped the receiver before
 }
 
 // cutoff is an interrupted change that has not been judged for good. It stays pending until the applier has executed the
@@ -92,21 +93,33 @@ func (w *cutoffWatch) lookAtApplier(ctx context.Context) error {
 	return w.noticeStop(ctx)
 }
 
+// stopping notes the state of a running applier that ha is about to stop.
+func (w *cutoffWatch) stopping(a flavor.ApplierStatus) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.applying, w.parallel, w.sealed = true, a.Parallel, a.Receivers == 0
+}
+
 // noticeStop examines the next transaction once MariaDB's parallel applier has stopped, whoever has stopped it. Such an
 // applier abandons the transaction that it is handing to a worker, without an error. The caller holds w.mu.
 func (w *cutoffWatch) noticeStop(ctx context.Context) error {
 	fl := w.conn.flavor()
-	if fl.Has(flavor.KeepsRelayLog) || w.files.cfg.InspectOnly || w.files.cfg.ServerID == ReplayServerID {
+	if fl.Has(flavor.KeepsRelayLog) || w.files.cfg.InspectOnly {
 		return nil
 	}
 	a, err := fl.ApplierStatus(ctx, w.conn.read)
 	if err != nil {
 		return err
 	}
-	abandoned := w.applying && w.parallel && a.Running == 0 && a.Error.Number == 0
-	if abandoned && !a.Drained() {
-		w.add(w.next(a.Executed), a.Executed)
+	stopped := w.applying && w.parallel && a.Running == 0
+	hasBacklog := a.Partial || !a.Drained()
+	failed := a.Error.Number != 0 && a.Error.Class() != flavor.ApplierInterrupted && !w.sealed // the status reports that
+	if stopped && hasBacklog && !failed {
+		// With nothing arriving, a short change is handed over long before its worker begins it.
+		whole := func(c binlog.Change) bool { return w.sealed && c.Short }
+		w.add(slices.DeleteFunc(w.next(a.Executed), whole), a.Executed)
 	}
+	w.sealed = w.sealed && a.Running > 0 && a.Receivers == 0
 	w.applying, w.parallel = a.Running > 0, a.Parallel
 	return w.judge(ctx, a.Executed)
 }

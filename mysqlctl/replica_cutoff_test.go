@@ -114,6 +114,7 @@ func TestApplierStoppedInsideChange(t *testing.T) {
 	p.Exec("CREATE TABLE app.n (i INT)", "INSERT INTO app.n VALUES (0)"+strings.Repeat(",(0)", 499))
 	stops := map[string]func(){"by ha": func() { must(t, r.Replica.DiscardReceived(ctx)) }}
 	if mysqltest.OnMariaDB(t) {
+		stopBehindReader(t, p, r)
 		stops["by hand"] = func() { r.Exec("STOP SLAVE") }
 	}
 	for name, stop := range stops {
@@ -138,5 +139,23 @@ func TestApplierStoppedInsideChange(t *testing.T) {
 		if complete := rows == "250000"; complete == (why != "") {
 			t.Errorf("%s: %s rows, and the mark is %q", name, rows, why)
 		}
+	}
+}
+
+// stopBehindReader stops an applier whose next row waits for a lock, which leaves nothing behind.
+func stopBehindReader(t *testing.T, p, r *mysqltest.Node) {
+	ctx := mysqltest.Ctx(t, time.Minute)
+	p.Exec("CREATE TABLE app.held (i INT) ENGINE=MyISAM")
+	mysqltest.CaughtUp(t, p, r)
+	reader, err := r.Root.Conn(ctx)
+	must(t, err)
+	_, err = reader.ExecContext(ctx, "LOCK TABLES app.held READ")
+	must(t, err)
+	p.Exec("INSERT INTO app.held VALUES (1)", "INSERT INTO app.held VALUES (2)", "INSERT INTO app.held VALUES (3)")
+	must(t, r.Replica.WaitReceived(ctx, p.MustStatus().Executed))
+	time.AfterFunc(2*time.Second, func() { mysqltest.DiscardSession(reader) }) // the stop waits for the first row
+	must(t, r.Replica.DiscardReceived(ctx))
+	if why := takeDoubt(t, r); why != "" {
+		t.Errorf("a row that was not begun is doubted: %s", why)
 	}
 }

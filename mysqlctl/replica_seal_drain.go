@@ -169,23 +169,20 @@ func (s *Replica) StopApplier(ctx context.Context) error {
 		return fmt.Errorf("stop applier: %w", err)
 	}
 	before, err := s.applier(ctx)
-	if before.Running == 0 || err == nil && before.Drained() {
+	if before.Running == 0 || !before.Parallel || err == nil && before.Drained() {
 		return errors.Join(s.stopApplier(ctx), cutoffs.lookAtApplier(ctx))
 	}
-	// A parallel applier abandons the transaction that it is handing to a worker.
+	// A parallel applier abandons the transaction that it is handing to a worker, so give it time to finish that.
 	if len(cutoffs.next(before.Executed)) > 0 {
 		if err := fl.WaitExecuted(ctx, s.conn.read, before.Received, nontransactionalGrace); err != nil {
 			return fmt.Errorf("stop applier: %w", err)
 		}
 	}
+	cutoffs.stopping(before)
 	stopErr := s.stopApplier(ctx)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), nontransactionalGrace) // the stop outlasts ctx too
 	defer cancel()
-	after, err := fl.ApplierStatus(ctx, s.conn.read)
-	if err == nil {
-		err = cutoffs.interrupted(ctx, cutoffs.next(after.Executed), after.Executed)
-	}
-	return errors.Join(stopErr, err, cutoffs.lookAtApplier(ctx))
+	return errors.Join(stopErr, cutoffs.lookAtApplier(ctx))
 }
 
 // stopApplier is StopApplier without the check for a partly applied change.

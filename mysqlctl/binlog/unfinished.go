@@ -22,6 +22,8 @@ type Change struct {
 	Tables [][2]string // schema and name; none if the change is logged as a statement
 	// Nontransactional means that the source has said so. Only MariaDB does; on MySQL, the tables' engines tell.
 	Nontransactional bool
+	// Short means that one event holds all rows of the statement.
+	Short bool
 }
 
 // RelayFile opens one file of a relay log, and calls read with it.
@@ -257,6 +259,7 @@ func changeAt(files []RelayFile, offset int64) (found []Change, err error) {
 			return err
 		case precedesStatement(e.kind):
 		case len(change.Tables) > 0, change.Nontransactional:
+			change.Short = len(change.Tables) > 0 && r.endsStatement(e)
 			found = []Change{change}
 			return errEnough
 		}
@@ -273,6 +276,13 @@ func changeAt(files []RelayFile, offset int64) (found []Change, err error) {
 		offset = 0
 	}
 	return found, nil
+}
+
+// endsStatement reports whether a rows event is small, and the last of its statement.
+func (r *binlogReader) endsStatement(e event) bool {
+	const flagsAt = headerSize + 6 // after the table's ID
+	raw, err := r.peek(e)
+	return err == nil && len(raw) > flagsAt && raw[flagsAt]&replication.RowsEventStmtEndFlag != 0
 }
 
 // mappedTable returns the schema and the name in a Table_map event, whatever the types of its columns.
