@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
@@ -25,7 +26,7 @@ func (s *Binlogs) newReplayCheck(ctx context.Context) (*replayCheck, error) {
 
 // stopped examines an applier that has stopped before the end.
 func (c *replayCheck) stopped(ctx context.Context) error {
-	fl, ok := c.replica.relogging()
+	fl, ok := c.conn.flavor().(flavor.Privileged)
 	if !ok {
 		return nil
 	}
@@ -43,7 +44,7 @@ func (c *replayCheck) stopped(ctx context.Context) error {
 
 // finished examines an applier that was stopped at the end.
 func (c *replayCheck) finished(ctx context.Context) error {
-	if _, ok := c.replica.relogging(); !ok {
+	if _, ok := c.conn.flavor().(flavor.Privileged); !ok {
 		return nil
 	}
 	a, err := c.conn.flavor().ApplierStatus(ctx, c.conn.read)

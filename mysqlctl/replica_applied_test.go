@@ -128,6 +128,7 @@ func TestUsedUpGTIDIsNotRestored(t *testing.T) {
 		copies[i] = mysqltest.Config(t, t.TempDir())
 		p.Snapshot(ctx, copies[i].DataDir)
 		copies[i].ServerID = mysqlctl.ReplayServerID
+		copies[i].InspectOnly = true // like the temporary server of a restore
 		copies[i].Options = append(copies[i].Options, "--skip-networking", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index")
 	}
 	p.Exec(addNumber)
