@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
@@ -42,15 +43,17 @@ func (r *Reader) Changing(ctx context.Context) (schemas []string, err error) {
 // definitions are the queries for objects other than tables and routines. Each returns a kind, a name
 // and the defining columns. They omit creation times and whatever differs between a primary and a
 // replica by design, such as whether an event is enabled.
+//
+// Each placeholder is the schema. MariaDB opens the tables of all schemas unless it is given the tables' schema as a constant.
 var definitions = []string{
 	"SELECT 'schema', '', DEFAULT_CHARACTER_SET_NAME, DEFAULT_COLLATION_NAME FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?",
 	"SELECT 'view', TABLE_NAME, VIEW_DEFINITION, CHECK_OPTION, DEFINER, SECURITY_TYPE FROM information_schema.VIEWS WHERE TABLE_SCHEMA = ?",
-	"SELECT 'trigger', TRIGGER_NAME, EVENT_OBJECT_TABLE, ACTION_TIMING, EVENT_MANIPULATION, ACTION_ORDER, ACTION_STATEMENT, DEFINER, SQL_MODE FROM information_schema.TRIGGERS WHERE TRIGGER_SCHEMA = ?",
+	"SELECT 'trigger', TRIGGER_NAME, EVENT_OBJECT_TABLE, ACTION_TIMING, EVENT_MANIPULATION, ACTION_ORDER, ACTION_STATEMENT, DEFINER, SQL_MODE FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = ?",
 	"SELECT 'event', EVENT_NAME, EVENT_DEFINITION, EVENT_TYPE, EXECUTE_AT, INTERVAL_VALUE, INTERVAL_FIELD, STARTS, ENDS, ON_COMPLETION, DEFINER, SQL_MODE, TIME_ZONE FROM information_schema.EVENTS WHERE EVENT_SCHEMA = ?",
 	// MEMORY tables are read here because SHOW CREATE TABLE would open them, which after a restart logs a transaction.
 	`SELECT 'table', c.TABLE_NAME, c.ORDINAL_POSITION, c.COLUMN_NAME, c.COLUMN_TYPE, c.IS_NULLABLE, c.COLUMN_DEFAULT, c.COLLATION_NAME, c.EXTRA
  FROM information_schema.TABLES t JOIN information_schema.COLUMNS c ON c.TABLE_SCHEMA = t.TABLE_SCHEMA AND c.TABLE_NAME = t.TABLE_NAME
- WHERE t.TABLE_SCHEMA = ? AND t.ENGINE = 'MEMORY' ORDER BY c.TABLE_NAME, c.ORDINAL_POSITION`,
+ WHERE t.TABLE_SCHEMA = ? AND c.TABLE_SCHEMA = ? AND t.ENGINE = 'MEMORY' ORDER BY c.TABLE_NAME, c.ORDINAL_POSITION`,
 }
 
 // autoIncrement matches a table's AUTO_INCREMENT value, which may legitimately differ on a replica.
@@ -63,7 +66,8 @@ func (r *Reader) Definitions(ctx context.Context, schema string) (map[string]str
 	}
 	text := make(map[string]string)
 	for _, query := range definitions {
-		if err := r.Rows(ctx, func(v []string) { text[strings.TrimSpace(v[0]+" "+v[1])] += strings.Join(v[2:], "\x00") + "\x01" }, query, schema); err != nil {
+		args := slices.Repeat([]any{schema}, strings.Count(query, "?"))
+		if err := r.Rows(ctx, func(v []string) { text[strings.TrimSpace(v[0]+" "+v[1])] += strings.Join(v[2:], "\x00") + "\x01" }, query, args...); err != nil {
 			return nil, err
 		}
 	}
