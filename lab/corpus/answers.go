@@ -81,8 +81,17 @@ func subjectOf(want, got exchange) string {
 			return kind.subject
 		}
 	}
+	if nextAutoIncrement.ReplaceAllString(want.answer, "") == nextAutoIncrement.ReplaceAllString(got.answer, "") {
+		return "a table's next AUTO_INCREMENT value"
+	}
+	sameRows := slices.Equal(slices.Sorted(strings.Lines(want.answer)), slices.Sorted(strings.Lines(got.answer)))
+	if sameRows && !strings.Contains(strings.ToLower(want.statement), "order by") {
+		return "the order of rows without ORDER BY"
+	}
 	return ""
 }
+
+var nextAutoIncrement = regexp.MustCompile(` AUTO_INCREMENT=\d+`)
 
 func exchangeAt(all []exchange, i int) exchange {
 	if i < len(all) {

@@ -16,10 +16,10 @@ import (
 
 // batch is a set of tests that take the journeys together, on a new cluster.
 type batch struct {
-	run      *run
-	engine   string
-	tests    []*test
-	diverges bool // its tests make a stock replica diverge
+	run    *run
+	engine string
+	tests  []*test
+	number int
 
 	cluster cluster
 	control control
@@ -38,14 +38,16 @@ func (b *batch) playOrResume(ctx context.Context) error {
 	b.result.Name = b.engine + "-" + digest(b.result.Tests)[:8]
 	file := filepath.Join(b.dir(), "result.json")
 	var earlier result
-	if b.run.resume && readJSON(file, &earlier) == nil && len(earlier.Failures) == 0 {
-		log.Printf("%s: passed earlier", earlier.Name)
+	passed := readJSON(file, &earlier) == nil && len(earlier.Failures) == 0
+	if b.run.resume && passed || !b.run.batches.MatchString(fmt.Sprint(b.number)) {
+		log.Printf("%s: batch %d is not played now", b.result.Name, b.number)
 		b.result = earlier
 		return nil
 	}
 	if err := errors.Join(os.RemoveAll(b.dir()), os.Mkdir(b.dir(), 0o755)); err != nil {
 		return err
 	}
+	log.Printf("%s: batch %d begins", b.result.Name, b.number)
 	b.countTests()
 	b.play(ctx)
 	if ctx.Err() != nil {

@@ -14,6 +14,8 @@ type flavor struct {
 	accounts []string
 	// lastGTID selects the GTID of the one transaction since noteGTIDs.
 	noteGTIDs, lastGTID string
+	// executesTwice is set if mysqltest repeats each prepared SELECT.
+	executesTwice bool
 	// logsOwnGTIDs is set if a replica can log other GTIDs than it received.
 	logsOwnGTIDs bool
 }
@@ -42,9 +44,10 @@ var mariaDB = flavor{
 		"ALTER USER root@localhost IDENTIFIED VIA mysql_native_password USING ''",
 		"REVOKE READ_ONLY ADMIN ON *.* FROM root@localhost",
 	},
-	noteGTIDs:    "DO 0",
-	lastGTID:     "SELECT @@last_gtid",
-	logsOwnGTIDs: true,
+	noteGTIDs:     "DO 0",
+	lastGTID:      "SELECT @@last_gtid",
+	executesTwice: true,
+	logsOwnGTIDs:  true,
 }
 
 // myCnf returns the settings that stock servers and clusters share.

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"regexp"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -14,6 +15,9 @@ const (
 	switchoversPerTest = 3
 	concurrentTests    = 4
 )
+
+// A session's default engine is not logged, and a stock replica cannot apply another engine's UPDATE to a CSV table.
+var defaultsToCSV = regexp.MustCompile(`(?i)storage_engine\W+csv`)
 
 // switchovers plays the tests through the router while the primary changes, and then compares the servers.
 func (b *batch) switchovers(ctx context.Context) error {
@@ -51,6 +55,10 @@ func (b *batch) playRouted(ctx context.Context, switchovers int) error {
 		stops := random(b.run.seed, "stops of "+t.name).Perm(t.direct.Statements)
 		stops = stops[:min(switchovers, len(stops))]
 		slices.Sort(stops)
+		if switchovers > 0 && defaultsToCSV.MatchString(t.script) {
+			b.note("tests not interrupted, because only the first primary would use CSV", t.name)
+			stops = nil
+		}
 		p := b.run.newPlayer(playing, t, c.Router.Write, stops)
 		if switchovers > 0 {
 			p.relay.routerLog = c.NodeDir(sandbox.RouterName) + "/router.log"

@@ -24,6 +24,7 @@ type options struct {
 	batchSize int
 	cpuLimit  time.Duration
 	only      regexp.Regexp
+	batches   regexp.Regexp
 	resume    bool
 	ha        string
 	out       string
@@ -40,6 +41,8 @@ func main() {
 		flag.IntVar(&o.batchSize, "batch", 100, "number of tests on one cluster")
 		flag.DurationVar(&o.cpuLimit, "cpu", 500*time.Millisecond, "leave out tests that cost a stock server more CPU time")
 		flag.TextVar(&o.only, "tests", regexp.MustCompile(""), "play only tests whose names match this `regexp`")
+		flag.TextVar(&o.batches, "batches", regexp.MustCompile(""),
+			"play only batches whose numbers match this `regexp`, and report what the others have recorded")
 		flag.BoolVar(&o.resume, "resume", false, "keep the results of batches that have passed")
 		flag.StringVar(&o.ha, "ha", "./ha", "the program to test")
 		flag.StringVar(&o.out, "out", "artifacts/corpus", "directory for the results")

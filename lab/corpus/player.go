@@ -92,8 +92,11 @@ func (r *run) mysqltest(ctx context.Context, t *test, through *relay) (string, e
 	tmp := filepath.Join(dir, "tmp")
 	file := filepath.Join(dir, "script.test")
 	defer os.RemoveAll(dir)
-	script := []byte(pauseAfterDisconnects(t.script))
-	if err := errors.Join(os.MkdirAll(tmp, 0o700), r.linkData(dir), os.WriteFile(file, script, 0o600)); err != nil {
+	script := pauseAfterDisconnects(t.script)
+	if t.prepared && r.flavor.executesTwice {
+		script = executeOnce(script)
+	}
+	if err := errors.Join(os.MkdirAll(tmp, 0o700), r.linkData(dir), os.WriteFile(file, []byte(script), 0o600)); err != nil {
 		return "", err
 	}
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")

@@ -28,7 +28,7 @@ type relay struct {
 	mu         sync.Mutex
 	stops      []int // ascending
 	statements int
-	locking    map[net.Conn]bool // the clients between LOCK TABLES and UNLOCK TABLES
+	locking    map[net.Conn]bool // for each session, whether it is between LOCK TABLES and UNLOCK TABLES
 }
 
 // serve accepts connections until ctx ends.
@@ -81,7 +81,8 @@ const (
 var lockStatement = regexp.MustCompile(`^\W*(un)?lock\s+table`)
 
 // stopsAt counts a command, and reports whether to hold it. A stop is put off while tables are locked, because that
-// would prevent the switchover for all tests.
+// would prevent the switchover for all tests. It is also put off while the test has several sessions, because one
+// would see the rollback of another before the router can report it.
 func (r *relay) stopsAt(client net.Conn, command byte, body []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -94,15 +95,14 @@ func (r *relay) stopsAt(client net.Conn, command byte, body []byte) bool {
 		return false
 	}
 	r.statements++
-	due := len(r.stops) > 0 && r.statements >= r.stops[0] && len(r.locking) == 0
+	locking := r.locking[client]
+	r.locking[client] = locking
+	due := len(r.stops) > 0 && r.statements >= r.stops[0] && len(r.locking) == 1 && !locking
 	if due {
 		r.stops = r.stops[1:]
 	}
 	if match := lockStatement.FindStringSubmatch(text); match != nil {
-		r.locking[client] = true
-		if match[1] == "un" {
-			delete(r.locking, client)
-		}
+		r.locking[client] = match[1] != "un"
 	}
 	return due
 }

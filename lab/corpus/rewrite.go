@@ -43,6 +43,11 @@ func pauseAfterDisconnects(script string) string {
 	return disconnect.ReplaceAllString(script, "${0}--sleep 2\n")
 }
 
+// executeOnce keeps MariaDB's client from repeating a SELECT and requiring the same answer, which other tests can change.
+func executeOnce(script string) string {
+	return "--disable_ps2_protocol\n" + strings.ReplaceAll(script, "enable_ps2_protocol", "disable_ps2_protocol")
+}
+
 const (
 	keptSuffix = "_kept"
 	keptDrops  = 4

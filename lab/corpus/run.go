@@ -80,6 +80,7 @@ func (r *run) playAll(ctx context.Context) error {
 		if ctx.Err() != nil {
 			continue
 		}
+		b.number = len(results) + 1
 		err = errors.Join(err, b.playOrResume(ctx))
 		if ctx.Err() == nil {
 			results = append(results, b.result)
@@ -124,7 +125,7 @@ func (r *run) selectBatches(ctx context.Context, tests []*test, batches chan<- *
 	}
 	for _, engine := range engines {
 		if len(diverging[engine]) > 0 {
-			batches <- &batch{run: r, engine: engine, tests: diverging[engine], diverges: true}
+			batches <- &batch{run: r, engine: engine, tests: diverging[engine]}
 		}
 	}
 	return nil
