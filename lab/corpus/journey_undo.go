@@ -96,7 +96,17 @@ func (b *batch) chooseVictims(ctx context.Context) ([]table, error) {
 		taken[owner]++
 		victims = append(victims, t)
 	}
-	return victims, nil
+	return victims, dropOtherEngines(ctx, primary)
+}
+
+// dropOtherEngines drops the tables whose rows a backup of MySQL cannot have.
+func dropOtherEngines(ctx context.Context, primary server) error {
+	rows, err := primary.query(ctx, `SELECT table_schema, table_name FROM information_schema.tables
+		WHERE table_schema LIKE 'q%' AND table_type = 'BASE TABLE' AND engine <> 'InnoDB'`)
+	for _, row := range rows {
+		err = errors.Join(err, primary.exec(ctx, "DROP TABLE "+table{schema: row[0], name: row[1]}.quoted()))
+	}
+	return err
 }
 
 // makeMistake changes the tables in one transaction, and returns its GTID.
