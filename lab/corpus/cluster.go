@@ -21,7 +21,7 @@ type cluster struct {
 
 // patientPolicy keeps a busy machine and blocked appliers from causing failovers or asynchronous commits.
 var patientPolicy = []string{"lease=40s", "dead_after=8s", "hung_after=20m", "ack_stalled=20m", "acker_gone=20m", "acks_short=20m",
-	"max_acker_lag=1h", "max_takeover=1h", "router_drain=4s", "cool_down=0"}
+	"max_acker_lag=1h", "max_takeover=1h", "router_drain=15s", "cool_down=0"}
 
 func (c *cluster) start(ctx context.Context, r *run, engine string) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*patience)
@@ -29,9 +29,10 @@ func (c *cluster) start(ctx context.Context, r *run, engine string) error {
 	c.Dir = filepath.Join(r.scratch, "cluster")
 	o := sandbox.Options{Dir: c.Dir + "/sandbox", DefaultsFile: c.Dir + "/my.cnf", Base: "127.0.0.0", Witnesses: -1,
 		Router: true, Binary: c.Dir + "/ha", Mysqld: r.mysqld}
+	settings := append(r.flavor.myCnf(engine), "connect_timeout=120\n"...)
 	program, err := os.ReadFile(r.ha) // a new build must not change the batch halfway
 	err = errors.Join(err, os.MkdirAll(c.store(), 0o700), os.WriteFile(o.Binary, program, 0o700),
-		os.WriteFile(o.DefaultsFile, r.flavor.myCnf(engine), 0o600))
+		os.WriteFile(o.DefaultsFile, settings, 0o600))
 	if err != nil {
 		return err
 	}

@@ -5,14 +5,18 @@ import (
 	"errors"
 	"regexp"
 	"slices"
+	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"ha/commands/sandbox"
+	"ha/internal/coded"
 )
 
 const (
 	switchoversPerTest = 3
+	switchoverAttempts = 4
 	concurrentTests    = 4
 )
 
@@ -103,7 +107,14 @@ func (b *batch) switchOver(ctx context.Context) error {
 	if err := c.catchUp(ctx); err != nil {
 		return err
 	}
-	if _, err := c.Switchover(ctx); err != nil {
+	_, err := c.Switchover(ctx)
+	// ha gives a switchover up while a host is overloaded. The sessions must survive that too.
+	for attempt := 1; attempt < switchoverAttempts && err != nil && strings.Contains(err.Error(), coded.CodeGivenUp); attempt++ {
+		b.note("switchovers given up", err.Error())
+		time.Sleep(15 * time.Second)
+		_, err = c.Switchover(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	b.count("changes of primary", 1)

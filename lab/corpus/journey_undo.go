@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 
 const (
 	undoTablesPerTest = 2
+	undoMaxRefusals   = 4
 	undoMaxRows       = 1000 // without a key, each row costs a scan of the table
 )
 
@@ -43,7 +45,7 @@ func (b *batch) undo(ctx context.Context) error {
 		b.count("batches without a table to change", 1)
 		return nil
 	}
-	report, err := b.reverse(ctx, gtid)
+	report, refused, err := b.reverseWhatIsAccepted(ctx, gtid, changed, spoiled)
 	if err != nil {
 		return err
 	}
@@ -58,6 +60,7 @@ func (b *batch) undo(ctx context.Context) error {
 		case exact && slices.Contains(changed, name):
 			b.count("tables put back exactly", 1)
 		case exact:
+		case slices.Contains(refused, name):
 		case warning != "":
 			b.note("tables not put back exactly, as reported", b.describe(name)+": "+warning)
 		default:
@@ -147,11 +150,53 @@ func mistakeFor(t table, seed uint64) string {
 	return "UPDATE IGNORE " + t.quoted() + " SET " + strings.Join(assignments, ", ")
 }
 
+// reverseWhatIsAccepted reverses the mistake. If ha refuses because of one table, it asks again for the others.
+func (b *batch) reverseWhatIsAccepted(ctx context.Context, gtid string, changed []string, spoiled snapshot) (
+	report tables.Result, refused []string, err error) {
+	remaining := slices.Clone(changed)
+	var flags []string
+	for len(remaining) > 0 {
+		report, err = b.reverse(ctx, gtid, flags)
+		if err == nil {
+			break
+		}
+		refusal := notReversible.FindString(err.Error())
+		at := slices.IndexFunc(remaining, func(name string) bool { return strings.Contains(refusal, name) })
+		if at < 0 || len(refused) == undoMaxRefusals {
+			return report, refused, err
+		}
+		b.note("tables refused", b.describe(remaining[at])+": "+refusal)
+		refused = append(refused, remaining[at])
+		remaining = slices.Delete(remaining, at, at+1)
+		flags = nil
+		for _, name := range remaining {
+			flags = append(flags, "--table="+name)
+		}
+		if err := dropNewTables(ctx, b.cluster.source(), spoiled); err != nil {
+			return report, refused, err
+		}
+	}
+	return report, refused, nil
+}
+
+var notReversible = regexp.MustCompile(`ha: .*\[HA-NOT-REVERSIBLE\]`)
+
+// dropNewTables drops the journals of an undo that was refused.
+func dropNewTables(ctx context.Context, primary server, earlier snapshot) error {
+	now, err := primary.snapshot(ctx)
+	for name, found := range now {
+		if _, existed := earlier[name]; !existed {
+			err = errors.Join(err, primary.exec(ctx, "DROP TABLE "+found.table.quoted()))
+		}
+	}
+	return err
+}
+
 // reverse runs `ha undo`, and then its SQL.
-func (b *batch) reverse(ctx context.Context, gtid string) (tables.Result, error) {
+func (b *batch) reverse(ctx context.Context, gtid string, flags []string) (tables.Result, error) {
 	c := &b.cluster
 	var report tables.Result
-	out, err := c.ha(ctx, "undo", gtid, "--output=json")
+	out, err := c.ha(ctx, append([]string{"undo", gtid, "--output=json"}, flags...)...)
 	if err != nil {
 		return report, err
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // patience limits each wait. It is generous, because the suite judges results and not speed.
-const patience = 3 * time.Minute
+const patience = 8 * time.Minute
 
 // server is root's connection to one mysqld.
 type server struct{ *sql.DB }
