@@ -34,10 +34,12 @@ sessions: deps deps-older deps-mariadb deps-mariadb-11 ## compare moved sessions
 		HA_MYSQLD=$$server go test ./router/proxy -count=1 -v -timeout 24h -run '^TestDifferential$$' -args -differential.seed $(SEED) -differential.seeds $(SEEDS) -differential.moves 50 || status=1; \
 	done; exit $$status
 
+# The default of SIZE belongs to a benchmark.
+corpus_size = $(if $(filter file,$(origin SIZE)),500,$(SIZE))
 corpus: deps deps-mysql deps-mariadb build ## play SIZE=500 of the servers' own tests on clusters (root; downloads 500 MB); options: SEED, FLAVOR, TESTS=regexp, RESUME=1
 	@status=0; for flavor in $(or $(FLAVOR),mariadb mysql); do \
 		server=$(mariadbd); [ $$flavor = mariadb ] || server=$(call server_in,mysql-$(MYSQL)); \
-		scripts/deps.sh corpus $$flavor && HA_MYSQLD=$$server go run ./lab/corpus -seed $(SEED) -size $(or $(SIZE),500) -tests '$(value TESTS)' $(if $(RESUME),-resume) || status=1; \
+		scripts/deps.sh corpus $$flavor && HA_MYSQLD=$$server go run ./lab/corpus -seed $(SEED) -size $(corpus_size) -tests '$(value TESTS)' $(if $(RESUME),-resume) || status=1; \
 	done; exit $$status
 
 undo: deps deps-mysql deps-mariadb ## undo mistakes in TABLES=2000 random tables; options: SEED, SERVERS="mysql-8.4 mariadb"

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/internal/coded"
 	"ha/lab/stage"
 )
 
@@ -91,7 +92,12 @@ func (b *batch) play(ctx context.Context) {
 	} {
 		b.journey = journey.name
 		began := time.Now()
-		if err := journey.take(ctx); err != nil {
+		err := journey.take(ctx)
+		if err != nil && b.tests[0].direct.Diverges && strings.Contains(err.Error(), coded.CodeNoCandidate) {
+			b.note("batches that ended because ha distrusts replicas that also diverge with stock replication", err.Error())
+			break
+		}
+		if err != nil {
 			b.fail("%v", err)
 			b.saveStatus(ctx)
 			break

@@ -160,7 +160,7 @@ func (b *batch) reverseWhatIsAccepted(ctx context.Context, gtid string, changed 
 		if err == nil {
 			break
 		}
-		refusal := notReversible.FindString(err.Error())
+		refusal := undoRefusal.FindString(err.Error())
 		at := slices.IndexFunc(remaining, func(name string) bool { return strings.Contains(refusal, name) })
 		if at < 0 || len(refused) == undoMaxRefusals {
 			return report, refused, err
@@ -179,7 +179,8 @@ func (b *batch) reverseWhatIsAccepted(ctx context.Context, gtid string, changed 
 	return report, refused, nil
 }
 
-var notReversible = regexp.MustCompile(`ha: .*\[HA-NOT-REVERSIBLE\]`)
+// undoRefusal matches the errors with which `ha undo` gives up on a table, without handing over any SQL.
+var undoRefusal = regexp.MustCompile(`ha: (.*\[HA-NOT-REVERSIBLE\]|load .*)`)
 
 // dropNewTables drops the journals of an undo that was refused.
 func dropNewTables(ctx context.Context, primary server, earlier snapshot) error {
