@@ -87,7 +87,7 @@ func (b *batch) chooseVictims(ctx context.Context) ([]table, error) {
 		if !suitable || taken[owner] == undoTablesPerTest || b.differsOnStock(name) {
 			continue
 		}
-		if t.engine != "InnoDB" || b.engine != "InnoDB" { // another server may have used the default engine
+		if t.engine != "InnoDB" || len(b.run.flavor.engines) > 1 { // another server may have used another default engine
 			err := primary.exec(ctx, "ALTER TABLE "+t.quoted()+" ENGINE=InnoDB")
 			if rejected(err) {
 				continue
