@@ -270,6 +270,9 @@ func (w *cutoffWatch) judge(ctx context.Context, executed gtid.Set) error {
 		case len(tables) > 0:
 			why := fmt.Sprintf("%s: %s in %s", partlyApplied, strings.Join(tables, ", "), c.GTID)
 			err = errors.Join(w.files.markMisapplied(why), w.reload(inMemory))
+			if err != nil && w.files.isUnverified() { // a full disk must not keep the server from being sealed
+				undecided, err = append(undecided, c), nil
+			}
 		case !c.Nontransactional && !executed.Contains(c.after):
 			undecided = append(undecided, c)
 		}
@@ -325,7 +328,11 @@ func (w *cutoffWatch) reload(tables []MemoryTable) error {
 func (w *cutoffWatch) beforeStart(fl flavor.Flavor, settings ownSettings) (check func(context.Context) error) {
 	abandoned := w.forget()
 	relayLogs, _ := w.files.logFiles(w.files.indexOf(settings.Relay, settings.ID))
-	if len(relayLogs) == 0 || w.files.cfg.InspectOnly || !(abandoned || w.crashed()) {
+	if len(relayLogs) == 0 || w.files.cfg.InspectOnly {
+		return func(context.Context) error { return nil }
+	}
+	interrupted := abandoned || w.crashed()
+	if !interrupted && fl.Has(flavor.KeepsRelayLog) {
 		return func(context.Context) error { return nil }
 	}
 	var partial []binlog.Change
@@ -338,6 +345,9 @@ func (w *cutoffWatch) beforeStart(fl flavor.Flavor, settings ownSettings) (check
 			return err
 		}
 		changes := append(partial, w.next(a.Executed)...)
+		if !interrupted { // no agent may have seen the shutdown, at which a parallel applier abandons a long change
+			changes = slices.DeleteFunc(changes, func(c binlog.Change) bool { return c.Short || !a.Parallel })
+		}
 		if len(changes) == 0 {
 			return nil
 		}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -116,6 +117,12 @@ func TestApplierStoppedInsideChange(t *testing.T) {
 	if mysqltest.OnMariaDB(t) {
 		stopBehindReader(t, p, r)
 		stops["by hand"] = func() { r.Exec("STOP SLAVE") }
+		stops["at a shutdown that no agent sees"] = func() {
+			r.Signal(syscall.SIGTERM)
+			polltest.Eventually(t, enough, "mysqld exits", func() bool { return !r.Process.Alive() })
+			r = mysqltest.Wrap(t, r.Config)
+			must(t, r.Start(ctx))
+		}
 	}
 	for name, stop := range stops {
 		must(t, r.Replica.Follow(ctx, p.Source(), false))
