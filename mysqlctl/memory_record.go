@@ -39,8 +39,9 @@ func (n refillRecord) quoted() []string {
 
 // refillState reads and writes statefile.Refill.
 type refillState struct {
-	cfg  Config
-	proc *Process
+	cfg   Config
+	proc  *Process
+	files *Files
 
 	// passed is the record whose position the applier was seen to have passed. It is not stored, because the
 	// first Status of a restarted agent sees that again.
@@ -72,7 +73,7 @@ func (s *refillState) forgetRefill() error {
 func (s *refillState) refilled() (refillRecord, bool) {
 	n, _, err := statefile.ReadJSON[refillRecord](statefile.Refill.In(s.cfg.DataDir))
 	if err != nil && !s.cfg.InspectOnly {
-		_ = datadir.DropDamaged(s.cfg.DataDir, statefile.Refill, err) // the next poll tries again
+		n = s.replaceDamaged(err)
 	}
 	if len(n.Tables) == 0 {
 		return n, false
@@ -84,6 +85,19 @@ func (s *refillState) refilled() (refillRecord, bool) {
 		n.Why = passedRefill
 	}
 	return n, true
+}
+
+// replaceDamaged assumes that all MEMORY tables are empty, because no comparison would show that. If it cannot record
+// that, the next poll tries again.
+func (s *refillState) replaceDamaged(cause error) refillRecord {
+	tables, err := s.files.MemoryTables()
+	if err != nil || len(tables) == 0 {
+		_ = datadir.DropDamaged(s.cfg.DataDir, statefile.Refill, cause)
+		return refillRecord{}
+	}
+	n := refillRecord{Tables: tables, Why: cause.Error()}
+	_ = s.writeRefill(n)
+	return n
 }
 
 const passedRefill = "the server has transactions that are newer than the tables' rows"

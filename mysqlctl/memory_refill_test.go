@@ -11,6 +11,7 @@ import (
 
 	"ha/internal/coded"
 	"ha/internal/polltest"
+	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
@@ -226,4 +227,15 @@ func TestEmptiedTablesWithEncodedNames(t *testing.T) {
 	}
 	must(t, p.Insert(ctx, "last"))
 	mysqltest.CaughtUp(t, p, r)
+}
+
+func TestDamagedRecordCausesARefill(t *testing.T) {
+	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
+	p.Exec("CREATE TABLE app.m (id INT) ENGINE=MEMORY")
+	must(t, statefile.Refill.In(p.Config.DataDir).Write(nil))
+	for range 2 {
+		if p.Tables.UnfilledReason() == "" {
+			t.Error("the table counts as filled")
+		}
+	}
 }

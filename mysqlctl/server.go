@@ -48,7 +48,7 @@ func New(cfg Config, log *slog.Logger) *Server {
 	s.Process = &Process{cfg: cfg}
 	s.Files = &Files{cfg: cfg, log: log, proc: s.Process}
 	s.relay = &relayFiles{log: log, files: s.Files}
-	s.refills = &refillState{cfg: cfg, proc: s.Process}
+	s.refills = &refillState{cfg: cfg, proc: s.Process, files: s.Files}
 	s.Connections = &Connections{cfg: cfg, log: log, proc: s.Process, info: flavor.Info{Flavor: detect.ForProduct("")}}
 	s.Options = &StartOptions{cfg: cfg, log: log, proc: s.Process, files: s.Files, conn: s.Connections}
 	s.Primary = &Primary{cfg: cfg, conn: s.Connections}

@@ -185,7 +185,7 @@ var (
 		IfDamaged: stillMarked})
 	Refill = declare(File{Name: "ha.refill", Place: Server, Durable: true, Mode: 0o640, Key: "tables",
 		Holds:     "the MEMORY tables that the applier must ignore",
-		IfDamaged: compared})
+		IfDamaged: "all MEMORY tables are refilled"})
 	Skips = declare(File{Name: "ha.skips", Place: Server, Durable: true, Mode: 0o644, Key: "server_uuid",
 		Holds:     "on MariaDB, the known traces of skipped transactions",
 		IfDamaged: compared})
