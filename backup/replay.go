@@ -134,12 +134,32 @@ func (r *Restore) checkMemory(ctx context.Context, binlogs *mysqlctl.Binlogs, m 
 		WithHint("use a later backup, or stop before it with --until %s; add --fallback to restore without those rows", first.GTID)
 }
 
+// checkRecomputed refuses a replay that would compute other values for a new column than the primary has.
+func (r *Restore) checkRecomputed(binlogs *mysqlctl.Binlogs, m *Restored) error {
+	found, err := binlogs.Recomputed(m.Executed, m.Set)
+	if err != nil {
+		return coded.Failed("check the statements in the binary logs: %w", err)
+	}
+	for _, g := range found {
+		why := g.String() + " adds a column with a default such as UUID(), and no log has the values that existing rows got"
+		if !r.Fallback {
+			return coded.Refused(coded.CodeNotReached, "%s", why).
+				WithHint("use a later backup, or stop before it with --until %s; --fallback accepts other values, except from a sequence", g)
+		}
+		r.note("warning: the restored data may differ: " + why)
+	}
+	return nil
+}
+
 // replay makes the temporary server apply the transactions that prepare extracted from the binary logs.
 func (r *Restore) replay(ctx context.Context, binlogs *mysqlctl.Binlogs, m *Restored, stage int, progress func(Progress)) error {
 	if stage == 0 { // later histories began with empty MEMORY tables
 		if err := r.checkMemory(ctx, binlogs, m); err != nil {
 			return err
 		}
+	}
+	if err := r.checkRecomputed(binlogs, m); err != nil {
+		return err
 	}
 	all := m.Set.Beyond(m.Executed).Count()
 	err := binlogs.Replay(ctx, m.Set, r.StartTimeout, func(left uint64) {

@@ -5,12 +5,33 @@ package mysqlctl
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
+
+// Recomputed returns the statements in a replay from have to want that may give other rows than they did on the primary.
+// Call it before Replay.
+func (s *Binlogs) Recomputed(have, want gtid.Set) (found []gtid.DomainGTID, err error) {
+	if _, ok := s.conn.flavor().(flavor.Privileged); !ok {
+		return nil, nil
+	}
+	seen := have
+	for _, log := range s.replayLogs() {
+		if seen.Contains(want) { // the server's own relay logs follow, which may be encrypted
+			break
+		}
+		var scanner binlog.GTIDScanner
+		if err := scanner.Scan(log, func(g gtid.DomainGTID, _ bool) { seen = seen.Union(g.Through()) }); err != nil {
+			return nil, fmt.Errorf("read %s: %w", filepath.Base(log), err)
+		}
+		found = append(found, scanner.Recomputed...)
+	}
+	return found, nil
+}
 
 // replayCheck watches one replay.
 type replayCheck struct {

@@ -3,7 +3,9 @@ package mysqlctl_test
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -159,11 +161,50 @@ func TestUsedUpGTIDIsNotRestored(t *testing.T) {
 		if i == len(copies)-1 {
 			n.Exec("SET STATEMENT sql_log_bin = 0 FOR CREATE TABLE app.cache (id INT) ENGINE = MEMORY")
 		}
+		if found, err := n.Binlogs.Recomputed(have, plan.Set); err != nil || len(found) != 1 || found[0].String() != alter {
+			t.Errorf("replay %d: recomputed statements %v, error %v", i, found, err)
+		}
 		err = n.Binlogs.Replay(ctx, plan.Set, time.Minute, func(uint64) {})
 		if !strings.Contains(fmt.Sprint(err), "transaction "+alter+" ") {
 			t.Errorf("replay %d does not blame %s: %v", i, alter, err)
 		}
 		must(t, p.Insert(ctx, "later"))
+	}
+}
+
+// The rows decide: a replica whose new column differs must be in doubt, and one with an ordinary default must not.
+func TestRandomDefaultsAreEqualOrDoubted(t *testing.T) {
+	needsMariaDBApplier(t)
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, 5*time.Minute)
+	ordinary := []string{"7", "'uuid()'", "(id * 2)", "NOW(6)", "UTC_TIMESTAMP(6)", "CURTIME(6)", "UNIX_TIMESTAMP()", "JSON_ARRAY(id)"}
+	odd := []string{"UUID()", "UUID_SHORT()", "SYS_GUID()", "RAND()", "SYSDATE(6)", "HEX(RANDOM_BYTES(8))", "USER()", "CURRENT_USER",
+		"@@port", "CONNECTION_ID()", "NEXTVAL(app.numbers)", "NEXT VALUE FOR app.numbers"}
+	wrappers := []string{"%s", "(%s)", "MD5(%s)", "CONCAT('a,', %s)", "(CASE WHEN id > 0 THEN %s END)"}
+	clauses := []string{"ADD c TEXT DEFAULT %s", "ADD (b INT, c TEXT DEFAULT %s)", "FORCE, ADD COLUMN c TEXT NOT NULL DEFAULT %s FIRST"}
+	random, differing := rand.New(rand.NewPCG(1, 2)), 0
+	pick := func(from []string) string { return from[random.IntN(len(from))] }
+	for _, value := range slices.Concat(ordinary, odd, ordinary, odd) {
+		alter := "ALTER TABLE app.invoices " + fmt.Sprintf(pick(clauses), fmt.Sprintf(pick(wrappers), value))
+		p.Exec(createInvoices, createNumbers)
+		awaitApplied(t, p, r)
+		must(t, r.Replica.RelaxOrder(ctx))
+		p.Exec(alter, "INSERT INTO app.t (v) VALUES ('next')")
+		awaitApplied(t, p, r)
+		const rows = "SELECT c FROM app.invoices"
+		differs, doubted := r.Rows(rows) != p.Rows(rows), checkApplied(t, r)
+		if differs && !doubted || doubted && slices.Contains(ordinary, value) {
+			t.Errorf("%s: differs: %v, doubted: %v", alter, differs, doubted)
+		}
+		if differs {
+			differing++
+		}
+		must(t, r.Binlogs.PurgeMismatched(ctx))
+		takeDoubt(t, r)
+	}
+	if differing < len(odd) {
+		t.Errorf("only %d statements gave other rows", differing)
 	}
 }
 

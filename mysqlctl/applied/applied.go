@@ -9,6 +9,8 @@
 //   - The log has a GTID that the replica has not received.
 //   - The applier has gone on, and has logged a GTID again.
 //   - The applier has stopped, and the end of the log differs from the relay log.
+//
+// DDL can also give other rows without any trace in the GTIDs. Unless it is known to be repeatable, the rows are compared.
 package applied
 
 import (

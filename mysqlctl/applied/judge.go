@@ -45,6 +45,8 @@ func (c *Checker) judgeFindings(a flavor.ApplierStatus) error {
 	switch {
 	case found.reused != "":
 		return c.recordMismatch(a, "it has logged two transactions as "+found.reused)
+	case found.recomputed != "":
+		return c.server.Distrust("it has computed its own values for the default of a new column: " + found.recomputed)
 	case found.unreadable != "":
 		return c.server.Distrust("its binary log cannot be checked: " + found.unreadable)
 	case c.mayHaveReordered(a):

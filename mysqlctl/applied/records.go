@@ -9,6 +9,7 @@ import (
 
 	"ha/internal/statefile"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/gtid"
 )
 
 // Mismatch says that the binary log has other transactions than the source has under the same GTIDs.
@@ -62,7 +63,8 @@ func (c *Checker) Clear(ctx context.Context, purge func(context.Context) error) 
 type progress struct {
 	File string `json:"file"`
 	// Ordered means that ha makes the applier keep the order between domains whenever it starts it.
-	Ordered bool `json:"ordered,omitempty"`
+	Ordered  bool   `json:"ordered,omitempty"`
+	Reported string `json:"reported,omitempty"` // see logScan.reported
 }
 
 func (c *Checker) loadProgress() {
@@ -75,14 +77,15 @@ func (c *Checker) loadProgress() {
 	}
 	c.loaded, c.saved = true, saved
 	c.scan.file, c.ordered = saved.File, saved.Ordered
+	c.scan.reported, _ = gtid.Parse(saved.Reported) // without it, the statements are reported again
 }
 
-// Save records how far the logs were checked, if they have been rotated since the last call.
+// Save records how far the logs were checked, if that has changed by more than an offset.
 func (c *Checker) Save(ctx context.Context) error {
 	var now progress
 	var changed bool
 	err := c.locked(ctx, func() error {
-		now = progress{File: c.scan.file, Ordered: c.ordered}
+		now = progress{File: c.scan.file, Ordered: c.ordered, Reported: c.scan.reported.String()}
 		changed = now != c.saved && c.scan.found == (findings{})
 		if changed {
 			c.saved = now // after a failed write, more is checked again

@@ -18,6 +18,7 @@ type findings struct {
 	newFile      bool
 	last         gtid.DomainGTID
 	reused       string // the first GTID that was logged twice
+	recomputed   string // a statement that may have given other rows than on the primary
 	mixesDomains bool
 	unreadable   string
 }
@@ -29,6 +30,8 @@ type logScan struct {
 	damaged  bool // the rest of the current log cannot be read
 	previous gtid.DomainGTID
 	found    findings
+	// reported reaches up to the last recomputed statement, so that a second scan of a file does not report that again.
+	reported gtid.Set
 }
 
 // advance reads what was added to the logs, which are given oldest first.
@@ -68,6 +71,13 @@ func (s *logScan) read(path string) error {
 	if errors.Is(err, binlog.ErrUnreadable) { // the file may have been truncated or replaced since the last scan
 		s.gtids = binlog.GTIDScanner{}
 		err = s.gtids.Scan(path, s.note)
+	}
+	for _, g := range s.gtids.Recomputed {
+		if s.reported.Has(g.Parts()) {
+			continue
+		}
+		s.found.recomputed = g.String()
+		s.reported = s.reported.Union(g.Through())
 	}
 	return err
 }

@@ -9,11 +9,16 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// GTIDScanner lists the GTIDs in one of MariaDB's binary logs while the file grows. It reads only the headers of other
-// events. The zero value begins at the start of the file.
+// GTIDScanner lists the GTIDs in one of MariaDB's binary logs while the file grows. Apart from DDL, it reads only the
+// headers of other events. The zero value begins at the start of the file.
 type GTIDScanner struct {
-	offset int64
-	last   map[[2]uint32]uint64 // the last number of each domain and server_id
+	// Recomputed holds the statements so far that may give other rows on each server that runs them.
+	Recomputed []gtid.DomainGTID
+
+	offset      int64
+	current     domainStart
+	knowsFormat bool                 // the reader of this scan has read the format description
+	last        map[[2]uint32]uint64 // the last number of each domain and server_id
 }
 
 // Scan calls each for the GTIDs that were added since the last call. reused is true if the number is not above that of
@@ -28,6 +33,7 @@ func (s *GTIDScanner) Scan(name string, each func(g gtid.DomainGTID, reused bool
 		*s = GTIDScanner{offset: magicSize, last: map[[2]uint32]uint64{}}
 	}
 	r := newReader(f, size)
+	s.knowsFormat = false
 	for s.offset < size && err == nil {
 		err = s.next(r, each)
 	}
@@ -57,10 +63,32 @@ func (s *GTIDScanner) next(r *binlogReader, each func(gtid.DomainGTID, bool)) er
 		if err != nil {
 			return err
 		}
+		s.current = start
 		each(start.id, s.note(start.id))
+	case replication.QUERY_EVENT, replication.MARIADB_QUERY_COMPRESSED_EVENT:
+		if err := s.readStatement(r, e); err != nil {
+			return err
+		}
 	}
 	s.offset = e.end()
 	return nil
+}
+
+func (s *GTIDScanner) readStatement(r *binlogReader, e event) error {
+	if s.current.flags&flagDDL == 0 {
+		return nil
+	}
+	if !s.knowsFormat {
+		if _, err := r.step(magicSize); err != nil {
+			return err
+		}
+		s.knowsFormat = true
+	}
+	parsed, err := r.parse(e)
+	if query, ok := parsed.(*replication.QueryEvent); ok && recomputesRows(query.Query) {
+		s.Recomputed = append(s.Recomputed, s.current.id)
+	}
+	return err
 }
 
 func (s *GTIDScanner) note(g gtid.DomainGTID) (reused bool) {
