@@ -61,7 +61,8 @@ func newRandomTable(seed uint64, families [][]columnType, collations []string) *
 	}
 	if storage := pick(rnd, "", "", "STORED", "VIRTUAL"); storage != "" {
 		expression := "n + (c1 IS NULL)"
-		if strings.Contains(t.columns[1].sql, "CHAR(") { // MariaDB stores nothing that depends on padding
+		// MariaDB stores nothing that depends on padding, and MySQL generates nothing from a vector.
+		if from := t.columns[1].sql; strings.Contains(from, "CHAR(") || strings.HasPrefix(from, "VECTOR") {
 			expression = "n + 1"
 		}
 		definitions = append(definitions, "g INT AS ("+expression+") "+storage)
