@@ -111,7 +111,9 @@ func (s *Files) markMisapplied(why string) error {
 		return nil
 	}
 	reasons, marked := statefile.Unverified.In(s.cfg.DataDir).Mark()
-	if kind, _, _ := strings.Cut(why, ":"); !strings.Contains(reasons, kind) {
+	const namedOfAKind = 3 // keeps the status readable
+	kind, _, _ := strings.Cut(why, ":")
+	if !strings.Contains(reasons, why) && strings.Count(reasons, kind) < namedOfAKind {
 		s.log.Warn("this server's data must be compared with the primary's", "why", why)
 		reasons = strings.TrimPrefix(reasons+"; "+why, "; ")
 	}
