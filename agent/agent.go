@@ -160,6 +160,7 @@ func (a *Agent) listen(ctx context.Context) (server *wire.Server, err error) {
 		a.conn.Resolver = simulated
 	}
 	a.env.Names = hostnames.New(a.conn.Resolver, filepath.Join(a.cfg.DataDir, hostnames.File), a.env.Log)
+	a.env.Network, a.env.CheckEngines = a.sys.network, a.sys.engines
 	a.identity.Network, a.identity.Names = a.sys.network, a.env.Names
 	a.env.HTTP, a.env.Streams = wire.HTTPClient(a.identity), wire.StreamClient(a.identity)
 	server, err = wire.Listen(ctx, a.cfg.Listen, a.identity, a.env.Log)

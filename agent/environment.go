@@ -14,6 +14,7 @@ import (
 	"ha/agent/node/mysqld"
 	"ha/internal/wire"
 	"ha/mysqlctl"
+	"ha/raftfsm"
 )
 
 // environment holds the host facilities that tests replace: the network, the clock, Unix sockets and mysqld.
@@ -22,7 +23,8 @@ type environment struct {
 	clock   lease.Clock                             // nil means the real clock
 	local   func(path string) (net.Listener, error) // listens on a Unix socket
 	mysqld  func(mysqlctl.Config) localdb.Base
-	version func(ctx context.Context, mysqld string) (string, error) // nil for a simulated server
+	version func(ctx context.Context, mysqld string) (string, error)
+	engines func(ctx context.Context, mysqld, version string) []raftfsm.EngineReport // nil on a real host
 }
 
 func realHost(log *slog.Logger) environment {

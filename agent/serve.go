@@ -152,7 +152,7 @@ func (a *Agent) nodeConfig() node.Config {
 type database struct {
 	admin   *mysqlctl.Server // nil for a witness or a simulated server
 	certs   *certs.Service
-	acks    component.Component // nil for a simulated server, and for a witness that does not acknowledge
+	acks    component.Component // nil for a witness that does not acknowledge
 	pending component.Component // nil if admin is nil
 }
 
@@ -172,10 +172,8 @@ func (a *Agent) openDatabase(c *node.Config, password string) (db database, err 
 	c.Scratch = func(dir string) *mysqld.Server {
 		return checked(a.sys.mysqld(localdb.ScratchConfig(a.env, dir, password)))
 	}
-	if db.admin == nil {
-		return db, nil
-	}
-	if db.acks, c.Mysqld, err = acks.Attach(a.env, c.Mysqld, a.ids.Used.Load, db.certs.SourceTLS); err != nil {
+	db.acks, c.Mysqld, err = acks.Attach(a.env, c.Mysqld, a.ids.Used.Load, db.certs.SourceTLS)
+	if err != nil || db.admin == nil {
 		return db, err
 	}
 	restarts, recorded := pending.Attach(a.env, c.Mysqld, db.admin)

@@ -141,24 +141,28 @@ func (c Certificates) SelfSigned() bool {
 
 // VerifySource checks that the server at the address of src has a certificate that trust accepts for name. The server
 // need not accept the account.
-func VerifySource(ctx context.Context, src Source, trust Trust, name string) error {
+func VerifySource(ctx context.Context, dial DialFunc, src Source, trust Trust, name string) error {
 	verify, err := TLSConfig(Trust{CA: trust.CA, Named: true}, name)
 	if err != nil {
 		return err
 	}
 	verified := false
 	verify.VerifyConnection = func(c tls.ConnectionState) error { verified = len(c.VerifiedChains) > 0; return nil }
-	err = LogIn(ctx, src, verify)
+	err = LogIn(ctx, dial, src, verify)
 	if err == nil || verified && errors.As(err, new(*mysql.MySQLError)) { // an answer over TLS proves that the server has the key
 		return nil
 	}
 	return fmt.Errorf("cannot verify that the server at %s is %s: %w", src.Host, name, err)
 }
 
+// DialFunc opens a TCP connection to host:port.
+type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)
+
 // LogIn logs in to src and out again. Unlike a bare connection, that does not count towards max_connect_errors.
-func LogIn(ctx context.Context, src Source, verify *tls.Config) error {
+func LogIn(ctx context.Context, dial DialFunc, src Source, verify *tls.Config) error {
 	cfg := conn.NewConfig("tcp", net.JoinHostPort(src.Host, strconv.Itoa(src.Port)), src.User, src.Password)
 	cfg.TLS = verify
+	cfg.DialFunc = func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }
 	connector, err := mysql.NewConnector(cfg)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package mysqlctl_test
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
@@ -114,11 +115,11 @@ func TestSourceIsVerified(t *testing.T) {
 
 	// A channel to an IP address has only the CA, and the agent checks the name.
 	for name, want := range map[string]bool{"localhost": right.Named, "db.invalid": false} {
-		if err := mysqlctl.VerifySource(ctx, donor.Source(), right, name); (err == nil) != want {
+		if err := mysqlctl.VerifySource(ctx, dialTCP, donor.Source(), right, name); (err == nil) != want {
 			t.Errorf("the source as %s: %v", name, err)
 		}
 	}
-	if mysqlctl.VerifySource(ctx, donor.Source(), wrong, "localhost") == nil {
+	if mysqlctl.VerifySource(ctx, dialTCP, donor.Source(), wrong, "localhost") == nil {
 		t.Error("the agent accepts a source of another CA")
 	}
 	right.Source, wrong.Source, right.Named, wrong.Named = "donor", "donor", false, false
@@ -163,4 +164,8 @@ func TestSourceIsVerified(t *testing.T) {
 	must(t, r.Cloner.Clone(ctx, donor.Source(), filepath.Join(parent, "b"), 0, nil))
 	must(t, r.Replica.SetDonorCA(ctx, mysqlctl.Trust{}))
 	must(t, r.Cloner.Clone(ctx, donor.Source(), filepath.Join(parent, "c"), 0, nil))
+}
+
+func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }

@@ -115,6 +115,7 @@ func logConfig(env *component.Env, sourceTLS SourceTLS) (agentlog.Config, error)
 		return agentlog.Config{}, coded.Failed("%w", err)
 	}
 	return agentlog.Config{Dir: dir, Limit: env.Config.LogLimit(), Node: string(env.ID), TLS: sourceTLS, Names: env.Names, Log: env.Log,
+		Network: env.Network,
 		// The log's synced position is kept twice: data_dir survives a reboot, and runtime_dir a restore of data_dir.
 		Marks:    []string{env.Config.DataDir, env.Config.RuntimeDir},
 		Password: func(user string) (string, bool) { return replicaPassword(env.Cluster.State(), user) }}, nil

@@ -5,12 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/component"
 	"ha/mysqlctl"
 )
 
 func TestOnlyFailedConnectionsCount(t *testing.T) {
 	now := time.Now()
-	refused := mysqlctl.LogIn(t.Context(), mysqlctl.Source{Host: "127.0.0.1", Port: 0}, nil) // nothing listens on that port
+	refused := mysqlctl.LogIn(t.Context(), new(component.Env).Dial, mysqlctl.Source{Host: "127.0.0.1", Port: 0}, nil) // nothing listens on that port
 	l := logins{}.after(now, refused).after(now, refused)
 	if l.failures != 2 || !l.due(now) {
 		t.Errorf("after %v: %+v", refused, l)

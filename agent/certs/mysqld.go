@@ -57,7 +57,7 @@ func (v verified) direct(ctx context.Context, s *raftfsm.State, src mysqlctl.Sou
 	r, err := v.certs.routeTo(ctx, s, name, src.Port, trust)
 	src.Host, src.Trust = r.host, &r.trust
 	if r.agentChecks {
-		if err = mysqlctl.VerifySource(ctx, src, trust, name); err != nil {
+		if err = mysqlctl.VerifySource(ctx, v.Dial, src, trust, name); err != nil {
 			_, _ = v.certs.fetch(ctx, s.Members[memberAt(s, name, src.Port)]) // for the next attempt, in case the certificate is new
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"sync/atomic"
 
@@ -13,6 +14,7 @@ import (
 	"ha/internal/config"
 	"ha/internal/config/host"
 	"ha/internal/hostnames"
+	"ha/internal/wire"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )
@@ -28,6 +30,10 @@ type Env struct {
 	HTTP, Streams *http.Client
 	// Names has the IP addresses of the members' host names.
 	Names *hostnames.Book
+	// Network is nil for the host's own. Tests replace it.
+	Network wire.Network
+	// CheckEngines is nil unless a test replaces the search for programs that can copy the server.
+	CheckEngines func(ctx context.Context, mysqld, version string) []raftfsm.EngineReport
 
 	node      atomic.Pointer[LocalNode]
 	effective effective
@@ -121,4 +127,12 @@ func WithCodeInText(e error) error {
 		return fmt.Errorf("%s: %w: %s", e.Word, e, e.Hint)
 	}
 	return e
+}
+
+// Dial opens a TCP connection to host:port on the agent's network.
+func (e *Env) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	if e.Network == nil {
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	}
+	return e.Network.Dial(ctx, addr)
 }

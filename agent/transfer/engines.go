@@ -72,7 +72,11 @@ func (svc *Service) detectEngines(ctx context.Context) {
 			version, _ = mysqlctl.InstalledVersion(limited, svc.Config.MySQL.Mysqld)
 			cancel()
 		}
-		all := checkEngines(ctx, svc.Config.MySQL.Mysqld, version)
+		check := svc.CheckEngines
+		if check == nil {
+			check = checkEngines
+		}
+		all := check(ctx, svc.Config.MySQL.Mysqld, version)
 		if linked := xtra.LinkedTablespaces(svc.Config.MySQL.DataDir); len(linked) > 0 {
 			for i, e := range all {
 				if e.Engine.Streams() {

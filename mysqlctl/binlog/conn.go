@@ -20,7 +20,19 @@ const dialTimeout = 2 * time.Second
 func Dial(timeout time.Duration) client.Dialer {
 	alive := net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interval: time.Second, Count: 3}
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := (&net.Dialer{Timeout: dialTimeout, KeepAliveConfig: alive}).DialContext(ctx, network, addr)
+		dial := func(ctx context.Context, addr string) (net.Conn, error) {
+			return (&net.Dialer{KeepAliveConfig: alive}).DialContext(ctx, network, addr)
+		}
+		return DialWith(dial, timeout)(ctx, network, addr)
+	}
+}
+
+// DialWith is like Dial for another network than the host's.
+func DialWith(dial func(ctx context.Context, addr string) (net.Conn, error), timeout time.Duration) client.Dialer {
+	return func(ctx context.Context, _, addr string) (net.Conn, error) {
+		dialing, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		conn, err := dial(dialing, addr)
 		if err != nil {
 			return nil, err
 		}

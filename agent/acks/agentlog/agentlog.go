@@ -30,6 +30,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/hostnames"
 	"ha/internal/wait"
+	"ha/internal/wire"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
@@ -83,7 +84,9 @@ type Config struct {
 	TLS func(ctx context.Context, host string, port int) (*tls.Config, error)
 	// Names has the IP addresses of Host and of the sources. It may be nil.
 	Names *hostnames.Book
-	Log   *slog.Logger
+	// Network is nil for the host's own.
+	Network wire.Network
+	Log     *slog.Logger
 }
 
 // Log is the copy of the primary's binary log that a witness or a replica's agent stores. Callers must not
@@ -178,7 +181,7 @@ func (l *Log) listen(ctx context.Context, at int, p *Probe) (port int, end func(
 	if err != nil {
 		return 0, nil, err
 	}
-	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", net.JoinHostPort(host, fmt.Sprint(at)))
+	listener, err := l.bind(ctx, net.JoinHostPort(host, fmt.Sprint(at)))
 	if err != nil {
 		return 0, nil, err
 	}
@@ -191,6 +194,14 @@ func (l *Log) listen(ctx context.Context, at int, p *Probe) (port int, end func(
 		l.closeDumps()
 		<-served
 	}, nil
+}
+
+func (l *Log) bind(ctx context.Context, addr string) (net.Listener, error) {
+	if l.cfg.Network == nil {
+		return new(net.ListenConfig).Listen(ctx, "tcp", addr)
+	}
+	listener, _, err := l.cfg.Network.Listen(ctx, addr)
+	return listener, err
 }
 
 // Certificates returns the certificates with which replicas verify this server.

@@ -85,9 +85,13 @@ func (l *Log) SourceExecuted(ctx context.Context, from raftfsm.Source) (gtid.Set
 
 // login connects to the source and asks it about itself. The connection is closed when ctx ends.
 func (l *Log) login(ctx context.Context, to *target, verify *tls.Config) (s session, err error) {
+	connect := binlog.Dial(queryTimeout)
+	if l.cfg.Network != nil {
+		connect = binlog.DialWith(l.cfg.Network.Dial, queryTimeout)
+	}
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return l.cfg.Names.Dial(ctx, addr, func(_ context.Context, addr string) (net.Conn, error) {
-			return binlog.Dial(queryTimeout)(ctx, network, addr)
+			return connect(ctx, network, addr)
 		})
 	}
 	s.Conn, err = client.ConnectWithDialer(ctx, "tcp", net.JoinHostPort(to.Host, strconv.Itoa(to.Port)), to.User, to.Password, "", dial,

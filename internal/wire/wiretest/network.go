@@ -10,6 +10,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -21,6 +22,7 @@ type Network struct {
 	cut     func(from, to string) bool
 	changed chan struct{} // closed and replaced at each partition, heal, bind or close
 	names   map[string]string
+	ports   uint16 // how many were selected
 	socks   map[string]*socket
 	conns   map[*conn]struct{} // open, or with data in flight
 }
@@ -114,7 +116,7 @@ func (p *Process) Kill() {
 	p.net.notify()
 }
 
-// Listen binds host:port for connections and for packets.
+// Listen binds host:port for connections and for packets. Port 0 selects a free one.
 func (p *Process) Listen(_ context.Context, addr string) (net.Listener, net.PacketConn, error) {
 	at, err := netip.ParseAddrPort(addr)
 	if err != nil {
@@ -126,6 +128,11 @@ func (p *Process) Listen(_ context.Context, addr string) (net.Listener, net.Pack
 	if p.dead {
 		return nil, nil, errDead("listen", addr)
 	}
+	if at.Port() == 0 {
+		n.ports++
+		at = netip.AddrPortFrom(at.Addr(), firstFreePort+n.ports)
+	}
+	addr = net.JoinHostPort(p.reach(at.Addr()), strconv.Itoa(int(at.Port())))
 	if n.socks[addr] != nil {
 		return nil, nil, &net.OpError{Op: "listen", Net: "tcp", Err: syscall.EADDRINUSE}
 	}
@@ -134,6 +141,17 @@ func (p *Process) Listen(_ context.Context, addr string) (net.Listener, net.Pack
 	p.socks = append(p.socks, s)
 	n.notify()
 	return listener{s}, packetConn{s}, nil
+}
+
+// firstFreePort is where the ports begin that [Process.Listen] selects.
+const firstFreePort = 20000
+
+// reach returns the host that an address means for this process.
+func (p *Process) reach(ip netip.Addr) string {
+	if ip.IsLoopback() {
+		return p.host
+	}
+	return ip.String()
 }
 
 // Dial connects to host:port. It is refused without a listener, and waits during a partition.
@@ -146,7 +164,7 @@ func (p *Process) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
 	}
-	host := ips[0].String()
+	host := p.reach(ips[0])
 	addr = net.JoinHostPort(host, port)
 	n := p.net
 	for {
