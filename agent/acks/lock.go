@@ -5,12 +5,14 @@ package acks
 import (
 	"context"
 	"sync"
+
+	"ha/internal/wait"
 )
 
 // orderLock ensures that acknowledging is switched between the agent and mysqld by one goroutine at a time.
 // An order from the coordinator has priority, and cancels any switch that the agent began on its own.
 type orderLock struct {
-	busy sync.Mutex
+	busy wait.Mutex
 
 	mu     sync.Mutex
 	orders int // number of orders that hold or wait for the lock

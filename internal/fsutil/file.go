@@ -33,7 +33,7 @@ func Copy(from, to string, old int, mode fs.FileMode) error {
 		return err
 	}
 	_, err = io.Copy(out, in)
-	return errors.Join(err, out.Sync(), out.Close())
+	return errors.Join(err, Sync(out), out.Close())
 }
 
 // ReplaceDurably replaces a file so that a crash leaves either the old or the new contents. State files
@@ -50,7 +50,7 @@ func ReplaceDurably(path string, text []byte, mode fs.FileMode) error {
 // prepared is the caller's error, if any, from setting f's mode or owner. On any error, Install removes f.
 func Install(f *os.File, path string, text []byte, prepared error) error {
 	_, err := f.Write(text)
-	if err = errors.Join(prepared, err, f.Sync(), f.Close()); err == nil {
+	if err = errors.Join(prepared, err, Sync(f), f.Close()); err == nil {
 		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {

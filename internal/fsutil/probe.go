@@ -15,7 +15,7 @@ func ProbeSpace(dir string, bytes int) error {
 		return err
 	}
 	if _, err = f.Write(make([]byte, bytes)); err == nil {
-		err = f.Sync()
+		err = Sync(f)
 	}
 	return errors.Join(err, f.Close(), os.Remove(path))
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
+
+	"ha/internal/fsutil"
 )
 
 // CompressedSuffix is the file name suffix of a compressed log.
@@ -82,7 +84,7 @@ func WriteFile(name string, flag int, write func(io.Writer) error) error {
 		return err
 	}
 	if err = write(f); err == nil {
-		err = f.Sync()
+		err = fsutil.Sync(f)
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		return errors.Join(err, os.Remove(name))

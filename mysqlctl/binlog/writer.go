@@ -14,6 +14,7 @@ import (
 
 	"github.com/go-mysql-org/go-mysql/replication"
 
+	"ha/internal/fsutil"
 	"ha/mysqlctl/gtid"
 )
 
@@ -197,7 +198,7 @@ func (l *Writer) truncate() error {
 		_, err = l.file.Seek(l.end, io.SeekStart)
 	}
 	if err == nil {
-		err = l.file.Sync()
+		err = fsutil.Sync(l.file.File)
 	}
 	l.synced = l.end
 	return err
@@ -251,7 +252,7 @@ func (l *Writer) Sync() error {
 	}
 	err := l.out.Flush()
 	if err == nil {
-		err = l.file.Sync()
+		err = fsutil.Sync(l.file.File)
 	}
 	if err == nil {
 		l.synced = l.end

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"ha/internal/fsutil"
 	"ha/internal/statefile"
 	"ha/mysqlctl/binlog"
 )
@@ -140,7 +141,7 @@ func (m *Marks) Sync() error {
 		f := m.files[dir]
 		m.mu.Unlock()
 		if f != nil {
-			errs = append(errs, f.Sync())
+			errs = append(errs, fsutil.Sync(f))
 		}
 	}
 	return errors.Join(errs...)

@@ -4,9 +4,10 @@ package agentlog
 
 import (
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
+
+	"ha/internal/wait"
 )
 
 // stallAfter is how long one operation on the files may take before the log counts as stalled.
@@ -14,29 +15,26 @@ const stallAfter = 2 * time.Second
 
 var errStalled = errors.New("the disk is not responding")
 
-// started is the base time for diskLock.since, which stores a monotonic time as an integer offset.
-var started = time.Now()
-
 // diskLock is a mutex for the log's files that tracks how long it has been held. A write to a hung disk cannot be
 // interrupted, so other goroutines use that time to detect the hang and give up waiting.
 type diskLock struct {
-	mu    sync.Mutex
-	since atomic.Int64 // nanoseconds after started; 0 while it is free
+	mu    wait.Mutex
+	since atomic.Pointer[time.Time] // nil while it is free
 }
 
 func (d *diskLock) Lock() {
 	d.mu.Lock()
-	d.since.Store(max(int64(time.Since(started)), 1))
+	d.since.Store(new(time.Now()))
 }
 
 func (d *diskLock) Unlock() {
-	d.since.Store(0)
+	d.since.Store(nil)
 	d.mu.Unlock()
 }
 
 func (d *diskLock) stalled() bool {
 	since := d.since.Load()
-	return since != 0 && time.Since(started)-time.Duration(since) > stallAfter
+	return since != nil && time.Since(*since) > stallAfter
 }
 
 // within runs f under the lock, and returns errStalled if that takes longer than limit.

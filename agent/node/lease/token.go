@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/internal/fsutil"
 	"ha/internal/platform"
 	"ha/internal/statefile"
 	"ha/raftfsm"
@@ -73,7 +74,9 @@ type File interface {
 type osTokenFile struct{ *os.File }
 
 // Datasync calls fdatasync. It holds a reference to the file descriptor, so that a concurrent Close is safe.
-func (f osTokenFile) Datasync() error {
+func (f osTokenFile) Datasync() error { return fsutil.SyncWith(f.File, f.fdatasync) }
+
+func (f osTokenFile) fdatasync() error {
 	raw, err := f.SyscallConn()
 	if err != nil {
 		return err
