@@ -16,19 +16,27 @@ type record struct {
 	Relay relayLog `json:"relay,omitzero"`
 	// Incomplete means that mysqld may have acknowledged and discarded transactions that are not in Set.
 	Incomplete bool `json:"incomplete,omitempty"`
+
+	sealed bool // the node has answered the seal of Epoch
 }
 
+// describes reports whether r applies to a server in an epoch. A node learns of an epoch only from its next order, and
+// may acknowledge in it long before: the ackers of a switchover's target need no order afterwards. So only a seal shows
+// that an epoch has ended for this node. The floor of the next one then has all that was acknowledged.
 func (r *record) describes(epoch uint64, server string) bool {
-	return r.Epoch == epoch && (r.Server == server || r.Server == "")
+	sameServer := r.Server == server || r.Server == ""
+	return sameServer && (r.Epoch == epoch || r.Epoch < epoch && !r.sealed)
 }
 
-// add records the result of a poll. A new epoch starts again, because its floor has all that was acknowledged before.
+// add records the result of a poll. epoch is that of the last order.
 func (r *record) add(epoch uint64, st mysqlctl.Status) {
-	if !r.describes(epoch, st.ServerUUID) {
-		*r = record{Epoch: epoch}
+	c := st.Replica
+	hasNewSource := c != nil && c.IOState == "Yes" && c.SourceUUID != r.Source
+	if !r.describes(epoch, st.ServerUUID) || epoch != r.Epoch && hasNewSource {
+		*r = record{}
 	}
-	r.Server = st.ServerUUID
-	if c := st.Replica; c != nil && c.IOState == "Yes" {
+	r.Epoch, r.Server = epoch, st.ServerUUID
+	if c != nil && c.IOState == "Yes" {
 		r.Source = c.SourceUUID
 	}
 	acks := st.ReplicaAckWanted && !st.OnlyAgentAcks

@@ -123,6 +123,9 @@ func (t *Tracker) Observe(epoch, changes uint64, st mysqlctl.Status) {
 	t.checkAfterGap(changes)
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if epoch < t.record.Epoch && t.record.sealed { // the poll began before the seal
+		return
+	}
 	t.polledAt, t.changes = t.cfg.Now(), changes
 	t.behind = !st.Executed.Contains(t.record.Set)
 	t.record.add(epoch, st)
@@ -134,8 +137,8 @@ func (t *Tracker) Observe(epoch, changes uint64, st mysqlctl.Status) {
 	wait.Signal(t.wake)
 }
 
-// Lost returns what mysqld has received in an epoch while it was acknowledging, if pos lacks any of that. incomplete
-// means that it may have acknowledged and lost more.
+// Lost is called when an epoch is sealed. It returns what mysqld has received while it was acknowledging, if pos lacks
+// any of that. incomplete means that it may have acknowledged and lost more.
 func (t *Tracker) Lost(epoch, changes uint64, pos mysqlctl.Position) (set gtid.Set, incomplete bool) {
 	t.checkAfterGap(changes)
 	t.mu.Lock()
@@ -143,6 +146,7 @@ func (t *Tracker) Lost(epoch, changes uint64, pos mysqlctl.Position) (set gtid.S
 	if !t.record.describes(epoch, pos.ServerUUID) {
 		return gtid.Set{}, false
 	}
+	t.record.Epoch, t.record.sealed = epoch, true
 	if !pos.All().Contains(t.record.Set) {
 		set = t.record.Set
 	}
@@ -231,7 +235,7 @@ func (t *Tracker) complete(ctx context.Context) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if primary.LeaseEpoch == t.record.Epoch && t.doubtedAt == doubtedAt {
+	if primary.LeaseEpoch >= max(t.record.Epoch, 1) && t.doubtedAt == doubtedAt {
 		t.record.Set = t.record.Set.Union(primary.Executed.Only(primary.ServerUUID))
 		t.record.Incomplete = false
 	}

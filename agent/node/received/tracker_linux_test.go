@@ -94,11 +94,25 @@ func TestOnlyAcknowledgementsOfThisEpochCount(t *testing.T) {
 	r := newRig(t, t.TempDir())
 	r.status.Received = upTo(20)
 	r.Observe(2, 0, r.status)
+	r.Lost(2, 0, mysqlctl.Position{ServerUUID: "a"})
 	r.status.Replica.IOState = "No" // still sealed
 	r.poll(20)
 	r.status.Replica.IOState, r.status.ReplicaAckWanted = "Yes", false
 	r.poll(21)
 	r.expect(gtid.Set{}, false)
+}
+
+// The acker of a switchover's target gets its first order of the new epoch only when that is sealed.
+func TestEpochWithoutAnOrder(t *testing.T) {
+	r := newRig(t, t.TempDir())
+	r.status.Received = upTo(9)
+	r.Observe(2, 0, r.status)
+	r.save(false)
+	r.replaceLog("relay.000001")
+	r.restart()
+	r.status.Replica.IOState = "No"
+	r.poll(5)
+	r.expect(upTo(9), true)
 }
 
 func TestRelayLogChangesUnwatched(t *testing.T) {
