@@ -175,6 +175,16 @@ func (d replicationPlanner) cannotCatchUp(p, n *NodeView) string {
 	return ""
 }
 
+// leftFloor reports whether a member has executed transactions that the new primary had not at its promotion. Those of
+// the new primary do not count on an acker: it may never have changed its source, and they may be waiting for it.
+func (d replicationPlanner) leftFloor(r *Report, acker bool) bool {
+	beyond := r.Executed.Minus(d.noOps(r.ServerUUID, r.NoOps)).Minus(d.s.Floor)
+	if acker {
+		beyond = beyond.Minus(beyond.Only(d.s.PrimaryUUID))
+	}
+	return !beyond.IsEmpty()
+}
+
 // repointAll points the other members at the new primary while it is being made writable. It skips members
 // whose latest report shows executed transactions that the new primary lacks.
 func (d replicationPlanner) repointAll() {
@@ -198,7 +208,7 @@ func (d replicationPlanner) repointAll() {
 		case acker && n.Report.Mysqld == MysqldDown:
 			d.ensure(Order{To: m.ID, Op: OpStart})
 		case acker && d.removeNoOps(p, n):
-		case n.Report.Mysqld != MysqldRunning || !d.s.Floor.Contains(n.Report.Executed.Minus(d.noOps(n.Report.ServerUUID, n.Report.NoOps))):
+		case n.Report.Mysqld != MysqldRunning || d.leftFloor(n.Report, acker):
 		case d.mustNotReplay(p, n): // it is empty, and is cloned after the promotion is complete
 		case acker:
 			d.send(d.withRefetch(d.ackOrder(m, d.primarySource(m))))
