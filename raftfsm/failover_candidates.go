@@ -189,10 +189,10 @@ func (d failoverPlanner) beingReplaced(x sealed) bool {
 	return x.m.ID == d.s.Primary && d.s.Request != nil && d.s.Request.Kind == RequestFailover
 }
 
-// diskUnhealthy reports whether x has had a disk problem for so long that it would cause a failover on a primary.
+// diskUnhealthy reports whether x has a disk problem that would cause a failover on a primary with clients.
 func (d failoverPlanner) diskUnhealthy(x sealed) bool {
 	problem, found := diskProblem(d.v.Node(x.m.ID).Report)
-	return found && problem.For >= d.hungAfter(x.m.ID)
+	return found && (refusesWrites(problem) || problem.For >= d.hungAfter(x.m.ID))
 }
 
 // promotionFailed reports whether x could not be promoted in this epoch, so that another candidate should be

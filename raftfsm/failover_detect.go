@@ -65,11 +65,23 @@ func diskProblem(r *Report) (Problem, bool) {
 	return find(r.Problems, func(p Problem) bool { return slices.Contains(DiskProblems, p.Code) })
 }
 
+// refusesWrites reports whether a disk problem makes writes fail. A commit that meets it does not recover as from a
+// stall: mysqld either sleeps for a minute, or prints a stack trace and aborts.
+func refusesWrites(p Problem) bool {
+	return p.Code == coded.CodeDiskFull || p.Code == coded.CodeReadOnlyFS || p.Code == coded.CodeDiskWait
+}
+
+// refusedWriteSooner is how many times sooner than hung_after a primary is replaced if its commits wait on such a disk.
+const refusedWriteSooner = 30
+
 // diskFailure returns a reason if the primary's disk has been full, read-only or stalled for too long.
 func (d failoverPlanner) diskFailure(r *Report) reason {
 	problem, found := diskProblem(r)
 	restartHelps := problem.Code == coded.CodeDiskWait
-	if !found || problem.For < d.hungAfter(d.s.Primary) || !restartHelps && !d.closable() {
+	patience := d.hungAfter(d.s.Primary)
+	lasts := problem.For >= patience
+	stopsCommits := refusesWrites(problem) && r.WaitingFor >= patience/refusedWriteSooner
+	if !found || !lasts && !stopsCommits || !restartHelps && !d.closable() {
 		return reason{}
 	}
 	if restartHelps || d.hasHealthySuccessor() {

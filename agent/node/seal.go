@@ -27,6 +27,8 @@ const (
 	// sealKillAfter is how long a failover retries sealing a server that still answers, before mysqld is killed.
 	sealKillAfter = 5 * time.Second
 	sealRetry     = 50 * time.Millisecond // between two attempts
+	// stackTraceTimeout is how long a seal waits for a crashed mysqld before it kills it.
+	stackTraceTimeout = time.Second
 	// readOnlyTimeout limits one attempt to make a primary read-only. It exceeds one second, because commits
 	// can wait that long for a replica that has just reconnected, which is no reason to kill a healthy server.
 	readOnlyTimeout = 1200 * time.Millisecond
@@ -46,6 +48,7 @@ var errDumping = errors.New("mysqld has crashed, and the failover cannot wait wh
 // seal stops this node from acknowledging, and answers with its final GTID set (rule R3 in docs/design/safety.md).
 // The seal survives a restart, because mysqld always starts read-only and without replication.
 func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
+	e.awaitStackTrace(ctx)
 	if e.md.Process.Alive() && (e.sup.IsDead() || e.md.Process.CoreDumping()) { // do not wait for a crashed mysqld to write its core file
 		if err := e.sup.KillFor(ctx, supervisor.KillCrashed, errDumping); err != nil {
 			return err
@@ -81,6 +84,21 @@ func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 		// A timeout is not an error here: the coordinator sees in the answer which transactions are missing.
 	}
 	return e.sealReplica(ctx, o, a)
+}
+
+// awaitStackTrace lets a mysqld that has crashed exit by itself, or begin its core file, so that its error log tells why.
+func (e *executor) awaitStackTrace(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, stackTraceTimeout)
+	defer cancel()
+	for e.sup.IsDead() && e.md.Process.Alive() && !e.md.Process.CoreDumping() {
+		select {
+		case <-e.md.Process.Exited():
+			return
+		case <-ctx.Done():
+			return
+		case <-time.After(sealRetry):
+		}
+	}
 }
 
 // retrySeal repeats an attempt to seal until it succeeds or mysqld has to be killed. It gives up without

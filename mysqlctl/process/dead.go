@@ -1,4 +1,4 @@
-// This file detects a killed mysqld early, while its memory is still being freed.
+// This file detects a dead mysqld early, while it is still printing its stack trace or freeing its memory.
 
 package process
 
@@ -40,6 +40,8 @@ func (p *Process) WatchThreads() {
 		if isDead(p.PID) { // mysqld is known to be running, so isDead must be misreading this kernel's /proc
 			return
 		}
+		handlers, _ := fatalHandlers(p.PID)
+		p.handlers.Store(handlers)
 		for nth := range threadsWatched {
 			go p.awaitDeath(nth)
 		}
@@ -123,9 +125,26 @@ func readStatus(pid int) (map[string]string, error) {
 	return status, err
 }
 
-// CheckDead closes the channel Dead if the process has been killed, even if it has not finished exiting.
+// fatalSignals has a bit for each signal with which mysqld crashes.
+const fatalSignals = 1<<(unix.SIGILL-1) | 1<<(unix.SIGABRT-1) | 1<<(unix.SIGBUS-1) | 1<<(unix.SIGFPE-1) | 1<<(unix.SIGSEGV-1)
+
+// fatalHandlers returns the fatal signals for which a process has a handler.
+func fatalHandlers(pid int) (signals uint64, known bool) {
+	status, _ := readStatus(pid)
+	caught, err := strconv.ParseUint(status["SigCgt"], 16, 64)
+	return caught & fatalSignals, err == nil
+}
+
+// crashing reports whether mysqld is in its handler of a fatal signal, which prints a stack trace and then exits. That
+// takes up to a second, in which other threads still answer. The kernel removes such a handler when it calls it.
+func (p *Process) crashing() bool {
+	now, known := fatalHandlers(p.PID)
+	return known && p.handlers.Load()&^now != 0
+}
+
+// CheckDead closes the channel Dead if the process has crashed or has been killed, even if it has not finished exiting.
 func (p *Process) CheckDead() {
-	if p.Alive() && isDead(p.PID) {
+	if p.Alive() && (isDead(p.PID) || p.crashing()) {
 		p.markDead()
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -32,6 +33,7 @@ type Process struct {
 
 	Dead          chan struct{} // closed as soon as the process is known to be dead, which may be well before it has exited
 	died, watched sync.Once
+	handlers      atomic.Uint64 // the fatal signals that the running server handles
 }
 
 // Watch starts watching the process pid, and closes Exited when the process exits. A zombie counts as exited.

@@ -18,18 +18,30 @@ const (
 	// busyProbeEvery is the longer interval between disk probes while mysqld is committing, because a probe delays
 	// commits. Probes must continue even then, since their latency decides which replicas acknowledge.
 	busyProbeEvery = 10 * time.Second
+	// probeWhenStalled is how long a commit must wait before the disk is probed at once.
+	probeWhenStalled = 50 * time.Millisecond
+	// stalledProbeEvery limits those probes, because a slow server has such commits all the time.
+	stalledProbeEvery = 500 * time.Millisecond
 )
 
 // RunDiskProbes periodically tests a write to mysqld's disk. It runs on its own, so a stalled disk delays no report.
 func (o *Observer) RunDiskProbes(ctx context.Context) error {
 	var executed gtid.Set
 	var probed time.Duration
-	for wait.Idle(ctx, ProbeEvery) == nil {
+	for ctx.Err() == nil {
+		stalled := false
+		select {
+		case <-time.After(wait.About(ProbeEvery)):
+		case <-o.commitsStalled:
+			stalled = true
+		case <-ctx.Done():
+			continue
+		}
 		if !o.sup.IsUp() { // the probe file would make an empty data directory look used
 			continue
 		}
 		o.mu.Lock()
-		busy := o.disk == nil && !o.status.Executed.Equal(executed)
+		busy := !stalled && o.disk == nil && !o.status.Executed.Equal(executed)
 		executed = o.status.Executed
 		o.mu.Unlock()
 		if busy && o.clock.Boottime()-probed < busyProbeEvery && o.md.Monitor.SyncTime() > 0 {
@@ -57,6 +69,15 @@ func (o *Observer) RunDiskProbes(ctx context.Context) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// noticeStall asks for a probe if commits wait and none has completed since the last poll. The caller holds o.mu.
+func (o *Observer) noticeStall(st *mysqlctl.Status, now time.Duration) {
+	stalled := st.WaitingFor >= probeWhenStalled && st.Source.YesTx == o.status.Source.YesTx
+	if stalled && now-o.stalledAt >= stalledProbeEvery {
+		o.stalledAt = now
+		wait.Signal(o.commitsStalled)
+	}
 }
 
 func diskProblem(err error) *raftfsm.Problem {

@@ -92,6 +92,8 @@ type Observer struct {
 
 	checks  checks
 	trigger chan struct{} // send a report now
+	// commitsStalled asks for a probe of the disk.
+	commitsStalled chan struct{}
 	// writable is the time until which the agent itself kept a replica writable. Earlier polls do not fence it.
 	writable atomic.Int64
 
@@ -122,6 +124,7 @@ type Observer struct {
 	applierErrAt   time.Duration // when that error was last seen
 	disk           *raftfsm.Problem
 	diskAt         time.Duration // when the disk problem was first seen
+	stalledAt      time.Duration // when waiting commits last caused a probe of the disk
 	acks           ackMeter
 	progress       receiving
 	run            uint64 // incremented whenever the mysqld process or its data changes
@@ -144,7 +147,8 @@ type Observer struct {
 // New returns an observer that has not polled yet.
 func New(cfg Config) *Observer {
 	return &Observer{cfg: cfg, md: cfg.Server, tokens: cfg.Tokens, sup: cfg.Supervisor, fence: cfg.Fence, clock: cfg.Clock, log: cfg.Log,
-		trigger: make(chan struct{}, 1), next: make(chan struct{}), ask: make(chan struct{}, 1), slots: make(chan struct{}, maxSends)}
+		commitsStalled: make(chan struct{}, 1),
+		trigger:        make(chan struct{}, 1), next: make(chan struct{}), ask: make(chan struct{}, 1), slots: make(chan struct{}, maxSends)}
 }
 
 // Invalidate drops the results of earlier polls. Call it when the mysqld process or its data have changed.
@@ -244,6 +248,7 @@ func (o *Observer) poll(ctx context.Context) {
 	now := o.clock.Boottime()
 	o.recordRefusal(err, stopping, now)
 	if err == nil {
+		o.noticeStall(&st, now)
 		o.seen, o.status, o.at, o.awaited, o.changesSeen = true, st, now, false, changes
 		o.acks.observe(&st, now)
 		if st.Waiting == 0 || st.Source.YesTx != o.acked || o.ackedAt == 0 {

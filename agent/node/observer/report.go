@@ -72,9 +72,9 @@ func (o *Observer) RunReports(ctx context.Context) error {
 			case <-o.requestPoll(o.clock.Boottime()):
 			case <-o.md.Process.Dead():
 			case <-timeout.C:
-				o.sup.CheckDead()
 			case <-ctx.Done():
 			}
+			o.sup.CheckDead()
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()

@@ -462,7 +462,7 @@ func (s *Supervisor) IsDead() bool {
 	}
 }
 
-// CheckDead checks whether an unresponsive mysqld has died, which some kernels report only once it has fully exited.
+// CheckDead checks whether mysqld has crashed or died, which the kernel may report only once it has fully exited.
 func (s *Supervisor) CheckDead() {
 	if !s.IsDead() {
 		s.md.Process.CheckDead()
