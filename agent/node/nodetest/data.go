@@ -32,6 +32,7 @@ type Data struct {
 	fileAt     int         // index at which the last binary log file begins
 	purged     gtid.Set    // executed and not in the binary log
 	relay      []loggedTxn // received and not applied
+	unsynced   int         // how many of the last received transactions a power loss can take
 	accounts   map[string]account
 	cluster    string
 }
@@ -45,7 +46,15 @@ type txn struct {
 
 type loggedTxn struct {
 	*txn
-	at time.Time // when it was logged, or when a received transaction will be applied
+	at time.Time // when it was logged, or when the applier can begin a received transaction
+}
+
+// setOf returns the GTID set of some transactions.
+func setOf(log []loggedTxn) (set gtid.Set) {
+	for _, t := range log {
+		set = set.Union(t.set)
+	}
+	return set
 }
 
 func newData() *Data { return &Data{Rows: map[string]string{}, accounts: map[string]account{}} }
@@ -159,15 +168,17 @@ func (s *Server) TruncateBinlog(ctx context.Context, keep gtid.Set) (mysqlctl.Tr
 	}
 	if at := slices.IndexFunc(s.binlog, func(t loggedTxn) bool { return !keep.Contains(t.set) }); at >= 0 {
 		for _, t := range s.binlog[at:] {
-			if at < s.fileAt || keep.Contains(t.set) || s.Executed.Contains(t.set) {
+			committed := at < s.fileAt || s.Executed.Contains(t.set) || strings.Contains(t.body, Nontransactional)
+			if committed || keep.Contains(t.set) {
 				return mysqlctl.Truncation{}, fmt.Errorf("%w: %s", mysqlctl.ErrNoTruncation, t.key)
 			}
 		}
 		s.binlog = s.binlog[:at]
 	}
-	removed := s.Logged.Minus(keep)
+	removed := s.Logged.Beyond(keep)
 	if removed.Count() > 0 {
-		s.Logged, s.UUID, s.next = s.Logged.Minus(removed), s.group.newUUID(), 0
+		s.Logged, s.UUID, s.next = s.Logged.Intersect(keep), s.group.newUUID(), 0
+		s.rollBackLastCommit()
 	}
 	return mysqlctl.Truncation{Removed: removed, Transactions: int(removed.Count())}, ctx.Err()
 }
@@ -194,6 +205,3 @@ func (s *Server) Clone(ctx context.Context, donor mysqlctl.Source, dir string, _
 	return s.group.store(dir, &Data{Executed: d.Executed, purged: d.Executed, Source: d.Source, cluster: d.cluster,
 		Rows: maps.Clone(d.Rows), accounts: maps.Clone(d.accounts)})
 }
-
-// NewestRelayLog returns "", because the fake has no log files.
-func (s *Server) NewestRelayLog() (string, error) { return "", nil }

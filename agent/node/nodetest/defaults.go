@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"ha/mysqlctl"
-	"ha/mysqlctl/gtid"
 )
 
 // The methods in this file are not simulated. They answer as a healthy server does.
@@ -22,9 +21,6 @@ func (*Server) DropLogs(string, func() bool) (bool, error) { return true, nil }
 func (*Server) WorkerError(_ context.Context, e mysqlctl.ReplicaError) mysqlctl.ReplicaError {
 	return e
 }
-
-// WasStopped returns "", which means that the previous mysqld got no shutdown request.
-func (*Server) WasStopped() string { return "" }
 
 // FenceAll is Fence, because no account ignores read_only.
 func (s *Server) FenceAll(ctx context.Context, within time.Duration) error {
@@ -44,12 +40,6 @@ func (*Server) OrderDomains(context.Context) error { return mysqlctl.ErrUnsuppor
 
 // RelaxOrder does nothing, as on MySQL.
 func (*Server) RelaxOrder(context.Context) error { return nil }
-
-// RemoveNoOps is not supported, as on MySQL.
-func (*Server) RemoveNoOps(context.Context, gtid.Set) error { return mysqlctl.ErrUnsupported }
-
-// ReleasedUnacked returns false: no shutdown has completed unacknowledged commits.
-func (*Server) ReleasedUnacked() bool { return false }
 
 // HasAbandoned returns false: no timed-out statement of the agent is still running.
 func (*Server) HasAbandoned() bool { return false }

@@ -28,12 +28,16 @@ func (s *State) status() mysqlctl.Status {
 	readOnly := s.ReadOnly || s.fenceQueued() // as MySQL 9 shows it
 	st := mysqlctl.Status{
 		ServerUUID: s.UUID, Version: s.Version, NoClone: s.NoClone, ReadOnly: readOnly, SuperReadOnly: readOnly,
-		Executed: s.Executed, Received: s.Received, ReplicaAck: s.connected() && s.Ack, ReplicaAckWanted: s.Ack,
+		OnlyReadOnly: s.group.MariaDB, Executed: s.position().Executed, Received: s.Received, Purged: s.purged,
+		ReplicaAck: s.connected() && s.Ack, ReplicaAckWanted: s.Ack,
 		Waiting: s.Waiting + len(s.waiters), WaitingFor: s.WaitingFor,
 		Source: mysqlctl.SourceStatus{Plugin: true, Enabled: s.SemiSync, On: s.SemiSync, WaitForCount: s.AckCount, YesTx: s.YesTx, NoTx: s.NoTx},
 	}
 	if len(s.waiters) > 0 {
 		st.WaitingFor = max(st.WaitingFor, time.Since(s.waiters[0].from))
+	}
+	if (s.diskIsFull() || s.DiedSilently && s.networked()) && !s.ReadOnly { // the clients are taken to write without a pause
+		st.Waiting, st.WaitingFor = st.Waiting+1, max(st.WaitingFor, time.Since(s.loggedAt))
 	}
 	for _, uuid := range s.Attached {
 		st.DumpThreads = append(st.DumpThreads, mysqlctl.DumpThread{ReplicaUUID: uuid, SemiSync: true})
@@ -56,9 +60,7 @@ func (s *State) replicaStatus() *mysqlctl.ReplicaStatus {
 	case s.Receiving:
 		r.IOState = "Connecting"
 	}
-	if s.ioErr != "" {
-		r.IOError = mysqlctl.ReplicaError{Number: 2003, Text: s.ioErr}
-	}
+	r.IOError = s.ioErr
 	if s.applying {
 		r.SQLState = "Yes"
 	}

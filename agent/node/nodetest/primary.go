@@ -23,18 +23,28 @@ type waiter struct {
 
 // write appends a transaction to the binary log and commits it as soon as it has its acknowledgements.
 func (s *State) write(body string) *waiter {
-	var t *txn
-	for t == nil || s.has(t) || s.Logged.Contains(t.set) {
-		s.next++
-		key := fmt.Sprintf("%s:%d", s.UUID, s.next)
-		t = &txn{key: key, set: gtid.MustParse(key), body: body}
-	}
+	t := s.newTxn(body)
 	s.writeBinlog(t)
 	w := &waiter{t: t, at: len(s.binlog), from: time.Now(), done: make(chan struct{})}
 	s.waiters = append(s.waiters, w)
 	s.release()
 	s.notify()
 	return w
+}
+
+// newTxn assigns the server's next GTID.
+func (s *State) newTxn(body string) *txn {
+	if s.group.MariaDB {
+		return domainTxn(s.nextInDomain(), body)
+	}
+	for {
+		s.next++
+		key := fmt.Sprintf("%s:%d", s.UUID, s.next)
+		t := &txn{key: key, set: gtid.MustParse(key), body: body}
+		if !s.has(t) && !s.Logged.Contains(t.set) {
+			return t
+		}
+	}
 }
 
 // release answers the commits that have their acknowledgements.
@@ -61,11 +71,42 @@ func (s *State) release() {
 	}
 }
 
+// refusal returns why the source does not serve a replica that has these transactions, or "".
+func (s *State) refusal(has gtid.Set) string {
+	switch {
+	case s.group.MariaDB:
+		return s.domainRefusal(has)
+	case !s.Logged.Union(s.purged).Contains(has.Only(s.UUID)):
+		return "replica has more GTIDs than the source has"
+	case !has.Contains(s.purged):
+		return "source has purged required binary logs"
+	}
+	return ""
+}
+
+// addDump adds a dump thread, and ends an earlier one of the same replica.
+func (s *State) addDump(l *link) {
+	for _, old := range s.dumps {
+		if old.session == l.session {
+			old.ended = true
+		}
+	}
+	s.dumps = append(s.dumps, l)
+	s.notify()
+}
+
+// acknowledge records that a replica has the first n transactions of the binary log.
+func (s *State) acknowledge(l *link, n int) {
+	l.acked = n
+	s.acked[l.uuid] = max(s.acked[l.uuid], n)
+	s.release()
+}
+
 // dumpThreads returns the dump threads, including those whose replica disconnected unnoticed.
 func (s *State) dumpThreads() []*link {
 	var out []*link
 	for _, l := range s.dumps {
-		if !l.ended || !s.group.net.Reaches(l.replica.host, s.host) {
+		if !l.ended || !s.group.net.Reaches(l.host, s.host) {
 			out = append(out, l)
 		}
 	}
@@ -80,6 +121,16 @@ func (s *Server) Insert(ctx context.Context, body string) (string, error) {
 	return s.transact(ctx, body, killed)
 }
 
+// logIsBlocked reports whether a commit cannot be written to the binary log now.
+func (s *State) logIsBlocked() bool {
+	const groupsBehindWaiter = 2 // on MariaDB
+	return s.DiedSilently || s.diskIsFull() || s.group.MariaDB && len(s.waiters) >= groupsBehindWaiter
+}
+
+func (s *State) diskIsFull() bool {
+	return s.networked() && errors.Is(s.Fail["ProbeDisk"], mysqlctl.ErrDiskFull)
+}
+
 // transact writes a transaction and waits for its acknowledgements. If ctx ends or killed is closed, it returns, and
 // the transaction keeps waiting.
 func (s *Server) transact(ctx context.Context, body string, killed <-chan struct{}) (string, error) {
@@ -89,11 +140,14 @@ func (s *Server) transact(ctx context.Context, body string, killed <-chan struct
 		switch {
 		case isClosed(killed):
 			return false, errSessionKilled
-		case s.fences > 0:
+		case s.fences > 0, s.Frozen:
 			return false, nil
 		case s.ReadOnly:
 			return false, mysqlctl.ErrReadOnly
+		case s.logIsBlocked():
+			return false, nil
 		}
+		s.loggedAt = time.Now()
 		w, exit = s.write(body), s.exit
 		return true, nil
 	})
@@ -175,11 +229,17 @@ func (s *Server) FenceQueued(ctx context.Context) (queued bool, err error) {
 
 // Poison makes commits wait for more acknowledgements than they can get.
 func (s *Server) Poison(ctx context.Context) error {
+	if s.group.MariaDB {
+		return mysqlctl.ErrUnsupported
+	}
 	return s.change(ctx, "Poison", func() error { s.AckCount = 100; return nil })
 }
 
 // ConfigureSource makes commits wait for k acknowledgements.
 func (s *Server) ConfigureSource(ctx context.Context, k int) error {
+	if s.group.MariaDB && k > 1 {
+		return mysqlctl.ErrUnsupported
+	}
 	return s.change(ctx, fmt.Sprintf("ConfigureSource%d", k), func() error { s.requireAcks(k); return nil })
 }
 
@@ -214,7 +274,6 @@ func (s *Server) KillDump(ctx context.Context, uuid, _ string) error {
 		s.dumps = slices.DeleteFunc(s.dumps, func(l *link) bool {
 			if l.uuid == uuid {
 				l.ended = true
-				l.replica.notify()
 			}
 			return l.uuid == uuid
 		})

@@ -25,9 +25,11 @@ func (s *State) Run() {
 	s.dead, s.exit, s.clients = make(chan struct{}), make(chan struct{}), make(chan struct{})
 	s.ReadOnly, s.SemiSync, s.AckCount, s.Waiting, s.YesTx, s.NoTx = true, false, 1, 0, 0, 0
 	s.fences, s.acked = 0, map[string]int{}
-	s.Receiving, s.Ack, s.applying, s.ioErr = false, false, !s.networked(), ""
+	s.Receiving, s.Ack, s.applying, s.ioErr = false, false, !s.networked(), mysqlctl.ReplicaError{}
+	s.stoppedBy, s.letGo = "", false
 	s.notify()
 	if exit := s.exit; s.networked() {
+		s.listen()
 		s.group.wg.Go(func() { s.replicate(exit) })
 	}
 }
@@ -51,11 +53,77 @@ func (s *State) Die() {
 	s.Doom()
 	close(s.exit)
 	s.disconnect()
+	if s.proc != nil {
+		s.proc.Kill()
+	}
 	s.notify()
 }
 
 // Crash ends the process without the node's knowledge.
 func (s *Server) Crash() { s.Set((*State).Die) }
+
+// Abort crashes the server, which stops committing, but prints a stack trace for a while before it exits.
+func (s *Server) Abort(trace time.Duration) {
+	s.Set(func(s *State) {
+		s.DiedSilently = true
+		s.afterDelay(trace, (*State).Die)
+	})
+}
+
+// afterDelay changes the server later, unless its process has ended by then.
+func (s *State) afterDelay(d time.Duration, change func(*State)) {
+	run := s.Runs
+	time.AfterFunc(d, func() {
+		s.group.mu.Lock()
+		defer s.group.mu.Unlock()
+		if s.Running && s.Runs == run {
+			change(s)
+		}
+	})
+}
+
+// LosePower is like Crash, but also drops the part of the relay log that is neither synced nor applied.
+func (s *Server) LosePower() {
+	s.Set(func(s *State) {
+		s.Die()
+		kept := max(len(s.relay)-s.unsynced, 0)
+		s.relay, s.unsynced = s.relay[:kept], 0
+		s.Received = s.Received.Intersect(s.Executed).Union(setOf(s.relay))
+	})
+}
+
+// StartByHand starts a stopped server without the agent's knowledge, as systemd or an operator may.
+func (s *Server) StartByHand() {
+	s.Set(func(s *State) {
+		if !s.Running && s.load() == nil && s.UUID != "" {
+			s.Run()
+			s.UnmanagedRun = s.Runs
+		}
+	})
+}
+
+// shutdownTime is how long a server takes from a shutdown request until it disconnects its replicas.
+const shutdownTime = 300 * time.Millisecond
+
+// ShutDownByHand asks the server to shut down without the agent's knowledge, as SIGTERM does.
+func (s *Server) ShutDownByHand() {
+	s.Set(func(s *State) {
+		s.stoppedBy = "signal"
+		s.afterDelay(shutdownTime, func(s *State) { _ = s.shutDown() }) // that never fails
+	})
+}
+
+// WasStopped returns who has asked the previous process to shut down.
+func (s *Server) WasStopped() string {
+	defer s.lock()()
+	return s.stoppedBy
+}
+
+// ReleasedUnacked reports whether the last shutdown has confirmed waiting commits.
+func (s *Server) ReleasedUnacked() bool {
+	defer s.lock()()
+	return s.letGo
+}
 
 // Initialized reports whether the data directory exists and has data.
 func (s *Server) Initialized() (bool, error) {
@@ -146,14 +214,21 @@ func (s *Server) signal(name string) error {
 	return nil
 }
 
-// Stop shuts the server down, which returns OK to waiting commits.
+// Stop shuts the server down. MySQL then returns OK to waiting commits.
 func (s *Server) Stop(ctx context.Context) error { return s.change(ctx, "Stop", s.shutDown) }
 
 // StopFast is like Stop.
 func (s *Server) StopFast(ctx context.Context) error { return s.change(ctx, "StopFast", s.shutDown) }
 
 func (s *State) shutDown() error {
-	s.requireAcks(0)
+	if s.group.MariaDB {
+		for _, w := range s.waiters {
+			s.execute(w.t)
+		}
+	} else {
+		s.letGo = len(s.waiters) > 0
+		s.requireAcks(0)
+	}
 	s.fileAt = len(s.binlog)
 	s.Die()
 	return nil
@@ -210,11 +285,11 @@ func (s *Server) StartedByAgent() bool {
 	return !s.Running || s.Runs != s.UnmanagedRun
 }
 
-// AwaitStop waits until the process exits and returns "", which means that it got no shutdown request.
-func (s *Server) AwaitStop(ctx context.Context) string {
-	select {
-	case <-ctx.Done():
-	case <-s.Exited():
-	}
-	return ""
+// AwaitStop waits until the process is asked to shut down, or exits.
+func (s *Server) AwaitStop(ctx context.Context) (by string) {
+	_ = s.await(ctx, func() (bool, error) { // an error leaves by empty
+		by = s.stoppedBy
+		return by != "", nil
+	})
+	return by
 }

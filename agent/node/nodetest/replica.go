@@ -3,6 +3,8 @@ package nodetest
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"reflect"
 	"time"
 
@@ -17,8 +19,8 @@ func (s *State) connected() bool { return s.link != nil || s.Receiving && !s.net
 // awaitConnection waits until a running receiver has connected or failed to connect.
 func (s *Server) awaitConnection(ctx context.Context) error {
 	return s.await(ctx, func() (bool, error) {
-		if !s.connected() && s.ioErr != "" {
-			return false, fmt.Errorf("%w: %s", mysqlctl.ErrNotConnected, s.ioErr)
+		if !s.connected() && s.ioErr.Number != 0 {
+			return false, fmt.Errorf("%w: %s", mysqlctl.ErrNotConnected, s.ioErr.Text)
 		}
 		return s.connected(), nil
 	})
@@ -32,22 +34,35 @@ func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) erro
 		}
 	}
 	s.delay(10 * time.Millisecond)
+	if err := s.emptyRelayLog(ctx, src); err != nil {
+		return err
+	}
 	err := s.change(ctx, "Follow", func() error {
 		if !reflect.DeepEqual(s.Source, src) || s.Ack != ack || !s.Receiving {
 			s.disconnect()
-			s.Source, s.Ack, s.Receiving, s.ioErr, s.retryAt = src, ack, true, "", time.Time{}
+			s.Source, s.Receiving, s.ioErr = src, true, mysqlctl.ReplicaError{}
+			s.setAck(ack)
 		}
 		s.ReadOnly, s.applying = true, true
+		s.createRelayLog()
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	if err := s.awaitConnection(ctx); err != nil {
+	if err := s.awaitWillingSource(ctx); err != nil {
 		return err
 	}
 	s.Set(func(s *State) { s.requireAcks(0) })
 	return nil
+}
+
+// setAck prepares the receiver's next connection. The relay log is synced before the receiver acknowledges.
+func (s *State) setAck(ack bool) {
+	s.Ack, s.retryAt = ack, time.Time{}
+	if ack {
+		s.unsynced = 0
+	}
 }
 
 // SetReplicaAck sets whether the receiver acknowledges, and reconnects it if necessary.
@@ -56,7 +71,7 @@ func (s *Server) SetReplicaAck(ctx context.Context, ack bool) error {
 	err := s.change(ctx, fmt.Sprintf("SetReplicaAck-%v", ack), func() error {
 		if s.Ack != ack {
 			s.disconnect()
-			s.Ack, s.retryAt = ack, time.Time{}
+			s.setAck(ack)
 		}
 		receiving = s.Receiving
 		return nil
@@ -70,7 +85,7 @@ func (s *Server) SetReplicaAck(ctx context.Context, ack bool) error {
 // SealReplica stops the receiver.
 func (s *Server) SealReplica(ctx context.Context) (p mysqlctl.Position, err error) {
 	unlock := s.lock()
-	takes, receiving := s.SealFor, s.Receiving
+	takes, receiving := s.SealFor+s.sealDelay(), s.Receiving
 	unlock()
 	if receiving && takes > 0 && !wait.Sleep(ctx, takes) {
 		return p, ctx.Err()
@@ -95,8 +110,12 @@ func (s *Server) CurrentPosition() mysqlctl.Position {
 	return s.position()
 }
 
-func (d *Data) position() mysqlctl.Position {
-	return mysqlctl.Position{Executed: d.Executed, Received: d.Received, ServerUUID: d.UUID}
+func (s *State) position() mysqlctl.Position {
+	p := mysqlctl.Position{Executed: s.Executed, Received: s.Received, ServerUUID: s.UUID}
+	if s.group.MariaDB { // a commit counts before it is acknowledged
+		p.Executed = p.Executed.Union(s.Logged)
+	}
+	return p
 }
 
 // Drain applies all received transactions.
@@ -159,6 +178,42 @@ func (s *State) removeChannel() error {
 	s.Receiving, s.applying, s.Source, s.relay, s.Received = false, false, mysqlctl.Source{}, nil, gtid.Set{}
 	if s.networked() {
 		s.sourceUUID = ""
+		return os.RemoveAll(s.relayLogFile())
 	}
 	return nil
+}
+
+// DiscardRelayLog runs STOP REPLICA and RESET REPLICA without the agent's knowledge.
+func (s *Server) DiscardRelayLog() {
+	s.Set(func(s *State) {
+		if !s.Running || s.Source.Host == "" {
+			return
+		}
+		source := s.Source
+		if err := s.removeChannel(); err != nil {
+			s.group.t.Error(err)
+		}
+		s.Source = source
+	})
+}
+
+// relayLogFile returns the path of an empty file that exists as long as the same relay log does.
+func (s *State) relayLogFile() string { return filepath.Join(s.Dir, "relay.000001") }
+
+func (s *State) createRelayLog() {
+	if !s.networked() {
+		return
+	}
+	f, err := os.OpenFile(s.relayLogFile(), os.O_CREATE, 0o640)
+	if err == nil { // there is no directory while a rebuild swaps it
+		_ = f.Close()
+	}
+}
+
+// NewestRelayLog returns "" for a server that runs alone.
+func (s *Server) NewestRelayLog() (string, error) {
+	if !s.networked() {
+		return "", nil
+	}
+	return s.relayLogFile(), nil
 }

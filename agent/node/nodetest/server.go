@@ -3,6 +3,7 @@
 // A [Server] from [New] runs alone: the test sets its [State], injects faults and reads the log of effects. The servers
 // of a [Group] also replicate over an in-memory network. They model what the guarantees depend on: binary logs, GTID
 // sets, receiver and applier threads, semisynchronous acknowledgements (AFTER_SYNC), crash recovery and read-only mode.
+// They also speak the replication protocol with the agents' logs. TestContract checks that model against real servers.
 package nodetest
 
 import (
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"ha/agent/node/mysqld"
+	"ha/internal/wire/wiretest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 )
@@ -83,6 +85,9 @@ type State struct {
 	StartFor       time.Duration
 	SealFor        time.Duration // how long it takes to stop a running receiver
 	StatusDelay    time.Duration
+	BlocksLoopback bool                                        // a firewall keeps the receiver from connecting to its own agent
+	ReceiveLag     time.Duration                               // how much longer a transaction takes to reach the receiver
+	ApplyTime      time.Duration                               // how long the applier needs for each transaction, if it is slow
 	OnClone        func(ctx context.Context, dir string) error // replaces the copying of files
 
 	group   *Group
@@ -98,9 +103,17 @@ type State struct {
 	acked       map[string]int // acknowledged binary log position, by replica UUID
 	dumps       []*link
 	link        *link // the receiver's connection
+	fetcher     *fetcher
+	proc        *wiretest.Process // owns the connections to and from agents
+	loggedAt    time.Time         // when a client last wrote to the binary log
 	applying    bool
-	ioErr       string
+	appliedAt   time.Time // when the applier last finished a transaction
+	ioErr       mysqlctl.ReplicaError
 	retryAt     time.Time
+
+	everReceived gtid.Set // also what a power loss has taken from the relay log
+	stoppedBy    string   // who has asked this run to shut down
+	letGo        bool     // that shutdown has confirmed commits without an acknowledgement
 }
 
 // New returns a stopped server that runs alone. It belongs to cluster c1 and has executed [OtherUUID]:1-10. Its
@@ -110,7 +123,7 @@ func New(t testing.TB) *Server {
 	executed := gtid.MustParse(OtherUUID + ":1-10")
 	s.UUID, s.Executed, s.Logged, s.cluster, s.sourceUUID = OwnUUID, executed, executed, "c1", OtherUUID
 	s.accounts["ha_r_n1"] = account{}
-	s.StartFor = 900 * time.Millisecond
+	s.StartFor, s.Version = 900*time.Millisecond, "9.7.4"
 	return s
 }
 
@@ -201,6 +214,11 @@ func (s *Server) reachable() error {
 // read simulates a statement without an effect. It calls query, if not nil, with the lock held.
 func (s *Server) read(ctx context.Context, name string, query func()) error {
 	s.delay(statementTime)
+	if s.networked() { // the statement goes on when the server is thawed
+		if err := s.await(ctx, func() (bool, error) { return !s.Frozen, nil }); err != nil {
+			return err
+		}
+	}
 	unlock := s.lock()
 	err, hangs, exit := s.failure(name), s.Frozen || s.Hang[name], s.exit
 	if err == nil && !hangs && query != nil {
