@@ -11,6 +11,8 @@ import (
 	"ha/internal/wire"
 )
 
+//ha:file none=test idle
+
 // startNamedHosts starts three witnesses that know each other only by name. No name resolves yet.
 func (b *bubble) startNamedHosts() {
 	for range 3 {

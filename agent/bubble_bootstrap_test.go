@@ -10,6 +10,8 @@ import (
 	"ha/internal/coded"
 )
 
+//ha:file none=test idle
+
 // addInitialHosts adds three hosts with the same join list and bootstrap_expect.
 func (b *bubble) addInitialHosts() {
 	for range 3 {

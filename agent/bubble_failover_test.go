@@ -10,6 +10,8 @@ import (
 	"ha/raftfsm"
 )
 
+//ha:file none=test idle
+
 // The coordinator's agent is killed at each step of a failover: after each committed command, before
 // each order and after each answer. The next coordinator must finish the failover promptly, with one
 // primary, no lost row and no unnecessary epoch.

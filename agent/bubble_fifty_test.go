@@ -48,6 +48,8 @@ const (
 // The agents run in a synctest bubble, so a busy machine does not affect the virtual clock. Their CPU
 // time is real, except for the kernel's share of networking: the network and the files are in memory.
 // The coordinator is a witness, so that no fake server's CPU time is attributed to it.
+//
+//ha:run none=release alone -nodes=4
 func TestFifty(t *testing.T) {
 	if *fiftyNodes == 0 {
 		t.Skip("make bench NAME=fifty")
@@ -112,7 +114,7 @@ func (b *bubble) oneClient() {
 				body := fmt.Sprintf("row %d", i)
 				if key, err := h.db.Insert(ctx, body); err == nil {
 					b.mu.Lock()
-					b.rows = append(b.rows, ackedRow{key, body, h, b.now()})
+					b.rows = append(b.rows, ackedRow{key: key, body: body, on: h, at: b.now()})
 					b.mu.Unlock()
 					pause = fiftyPace
 				}

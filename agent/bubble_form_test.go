@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+//ha:file none=test idle -test.short
+//ha:file none=release idle
+
 // formRuns is how many random formations are tried.
 func formRuns() int {
 	switch {

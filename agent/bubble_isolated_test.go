@@ -7,6 +7,8 @@ import (
 	"ha/raftfsm"
 )
 
+//ha:file none=test idle
+
 // Hosts are disconnected in one or both directions while their agents and servers keep running. A
 // primary that gets no new lease is fenced when its lease expires, and another node takes over once no
 // host can reach it. A disconnected coordinator is replaced without any client noticing.

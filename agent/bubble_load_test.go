@@ -9,6 +9,7 @@ import (
 
 	"ha/agent/node/nodetest"
 	"ha/internal/wait"
+	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
 
@@ -17,7 +18,11 @@ type ackedRow struct {
 	key, body string
 	on        *bubbleHost
 	at        time.Duration
+	after     gtid.Set // what the server had executed then
+	earlier   int      // how many rows had been acknowledged when the client began
 }
+
+func (r ackedRow) gtid() gtid.Set { return gtid.MustParse(r.key) }
 
 // writePause is the longest pause between two rows of a client.
 const writePause = 20 * time.Millisecond
@@ -32,16 +37,27 @@ func (b *bubble) clients() {
 		}
 		b.load.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
-				body := fmt.Sprintf("row %d of %s", i, h.name)
-				if key, err := h.db.Insert(ctx, body); err == nil {
-					b.mu.Lock()
-					b.rows = append(b.rows, ackedRow{key, body, h, b.now()})
-					b.mu.Unlock()
-				}
+				h.insert(ctx, fmt.Sprintf("row %d of %s", i, h.name))
 				_ = wait.For(ctx, 1+rand.N(writePause))
 			}
 		})
 	}
+}
+
+// insert writes a row, and records it if the client gets its OK.
+func (h *bubbleHost) insert(ctx context.Context, body string) {
+	b := h.b
+	b.mu.Lock()
+	earlier := len(b.rows)
+	b.mu.Unlock()
+	key, err := h.db.Insert(ctx, body)
+	if err != nil {
+		return
+	}
+	executed := h.db.CurrentPosition().Executed
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.rows = append(b.rows, ackedRow{key, body, h, b.now(), executed, earlier})
 }
 
 // acked returns the rows that were acknowledged since the given time.

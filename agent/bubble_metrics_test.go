@@ -16,6 +16,8 @@ import (
 	"ha/raftfsm"
 )
 
+//ha:file none=test idle
+
 // absentMetrics maps the metrics that a cluster in a bubble does not export to the reason.
 var absentMetrics = map[string]string{
 	"ha_copy_done_bytes":                  "nothing is copied",

@@ -16,6 +16,8 @@ import (
 	"ha/raftfsm"
 )
 
+//ha:file none=test idle
+
 // inbox collects the notifications of a bubble's agents.
 type inbox struct {
 	*bubble

@@ -10,6 +10,8 @@ import (
 	"ha/raftfsm"
 )
 
+//ha:file none=test idle
+
 // A follower learns of a change later than the coordinator. A request that undoes the change meanwhile must not
 // look like no change.
 func TestBubbleChangeIsUndoneAtOnce(t *testing.T) {

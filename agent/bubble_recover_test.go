@@ -15,6 +15,8 @@ import (
 	"ha/raftfsm"
 )
 
+//ha:file none=test idle
+
 // Most hosts are lost at once, and a survivor recovers the cluster: writes resume, and every row that was
 // guaranteed is present. Then a majority of the old cluster returns with its old data directories.
 // Those agents exit, and their servers accept no writes.
@@ -256,6 +258,7 @@ func TestBubbleRecoverRefused(t *testing.T) {
 
 		// The agent does not answer but its port is open, as with a frozen process.
 		n3.kill()
+		n3.db.Crash()
 		n3.join()
 		time.Sleep(5 * time.Second)
 		p := b.net.Process(n3.ip)

@@ -9,6 +9,8 @@ import (
 	"ha/internal/api"
 )
 
+//ha:file none=test idle
+
 // A host is removed while it is unreachable, and returns with its agent still running. Raft no longer
 // contacts it, so it learns of its removal from the other agents.
 func TestBubbleRemovedWhileAway(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 	"ha/internal/coded"
 )
 
+//ha:file none=test idle
+
 // Data that were restored for a new cluster do not join the old one, which would bring them up to date.
 func TestBubbleRestoredHostJoinsNoCluster(t *testing.T) {
 	t.Parallel()

@@ -20,6 +20,7 @@ import (
 	"ha/internal/polltest"
 	"ha/internal/wire/wiretest"
 	"ha/mysqlctl"
+	"ha/raftfsm"
 )
 
 // The bubble tests run whole agents, with real Raft, gossip and TLS, on an in-memory network and in
@@ -54,6 +55,8 @@ type bubbleHost struct {
 	done chan struct{}
 	err  error            // of Run, once done is closed
 	db   *nodetest.Server // nil for a witness
+
+	lostPower bool // since its agent was last started
 }
 
 // inBubble runs f in a bubble, and fails if a goroutine of the agents outlives it.
@@ -89,7 +92,7 @@ func (b *bubble) end() {
 	}
 	b.db.Close()
 	b.load.Wait()
-	time.Sleep(time.Minute) // let Raft's pending operations time out
+	time.Sleep(30 * 24 * time.Hour) // let the pending operations of Raft and of operators time out
 	if b.t.Failed() {
 		b.t.Logf("log:\n%s", b.log.text())
 	}
@@ -131,6 +134,8 @@ func (h *bubbleHost) start() {
 	}
 	h.proc = b.net.Process(h.ip)
 	a.sys = environment{network: h.proc, clock: bubbleClock{b.began}, local: newQuietSocket}
+	a.sys.version = func(context.Context, string) (string, error) { return b.db.Version(), nil }
+	a.sys.engines = func(context.Context, string, string) []raftfsm.EngineReport { return nil } // both flavors of the fake can clone
 	proc := h.proc
 	a.sys.mysqld = func(c mysqlctl.Config) localdb.Base {
 		fake := b.db.Server(c.DataDir, h.ip).ForAgent(proc.Dead())

@@ -9,6 +9,8 @@ import (
 	"ha/internal/coded"
 )
 
+//ha:file none=test idle
+
 // threeWitnesses starts a cluster of three witnesses, which the first one bootstraps.
 func (b *bubble) threeWitnesses() (cluster string) {
 	b.t.Helper()
