@@ -25,6 +25,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/wire"
 	"ha/lab/hosts"
+	"ha/lab/mycnf"
 	"ha/lab/stage"
 	"ha/mysqlctl/flavor"
 	"ha/raftfsm"
@@ -194,6 +195,7 @@ func (l *Lab) setPolicy(ctx context.Context, o Options) error {
 const (
 	configFile = disksAt + "/ha.toml"
 	secretFile = disksAt + "/secret"
+	optionFile = disksAt + "/my.cnf"
 )
 
 func (l *Lab) addHost(ctx context.Context, o Options, i int) (err error) {
@@ -218,7 +220,7 @@ func (l *Lab) addHost(ctx context.Context, o Options, i int) (err error) {
 	h.boot = boot{
 		Name: h.Name, Disks: []string{AgentDisk}, Agent: []string{l.Binary, "agent", "--config", configFile},
 		Env:   []string{"PATH=" + os.Getenv("PATH"), "HOME=/run", "TMPDIR=/run"},
-		Files: map[string]string{configFile: l.config(o, h), secretFile: l.secret + "\n"},
+		Files: map[string]string{configFile: l.config(o, h), secretFile: l.secret + "\n", optionFile: mycnf.Text},
 	}
 	if o.Names {
 		l.DNS.Set(h.Name, h.Addr)
@@ -268,7 +270,7 @@ func (l *Lab) config(o Options, h *Host) string {
 	if h.Witness {
 		fmt.Fprintf(&b, "witness = true\nacknowledge = %t\n", o.KeepLog)
 	} else {
-		fmt.Fprintf(&b, "[mysql]\nmysqld = %q\ndata_dir = %q\nuser = \"root\"\n", o.Mysqld, MySQLDisk+"/data")
+		fmt.Fprintf(&b, "[mysql]\nmysqld = %q\ndata_dir = %q\nuser = \"root\"\ndefaults_file = %q\n", o.Mysqld, MySQLDisk+"/data", optionFile)
 		b.WriteString("options = [\"--innodb-buffer-pool-size=64M\", \"--loose-innodb-redo-log-capacity=48M\", \"--max-connections=100\", \"--table-open-cache=400\"")
 		for _, option := range o.MysqldOptions {
 			fmt.Fprintf(&b, ", %q", option)

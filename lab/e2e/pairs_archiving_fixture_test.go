@@ -75,7 +75,7 @@ func (a archiving) makePrimary(node string) {
 }
 
 // editConfig replaces the first occurrence of a text in a node's ha.toml. An empty text is the start of the file.
-func (a archiving) editConfig(node, text, replacement string) {
+func (a *e2e) editConfig(node, text, replacement string) {
 	a.Helper()
 	old, err := os.ReadFile(a.configOf(node))
 	if a.must(err); !strings.Contains(string(old), text) {

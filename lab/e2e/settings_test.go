@@ -46,6 +46,12 @@ func (e *e2e) holds(condition string, nodes ...string) {
 func TestClusterOptions(t *testing.T) {
 	needsTwoReplicas(t)
 	e := newE2E(t, "127.0.208.0")
+	for _, n := range e.Nodes {
+		e.editConfig(n.Name, "options = [", `options = ["--max-connections=100",`)
+		e.kill(n.Name, sandbox.KillAgent)
+		e.start(n.Name)
+		e.healthy()
+	}
 	all := []string{e.healthy().Primary}
 	for _, n := range e.Nodes {
 		if n.Name != all[0] {

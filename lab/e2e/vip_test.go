@@ -21,6 +21,7 @@ import (
 	"ha/internal/polltest"
 	"ha/lab/hosts"
 	"ha/lab/hosts/hoststest"
+	"ha/lab/mycnf"
 	"ha/lab/stage"
 	"ha/mysqlctl/mysqltest"
 )
@@ -99,6 +100,7 @@ func (l *lan) start(name, more string) {
 	config := filepath.Join(h.dir, "ha.toml")
 	l.must(os.WriteFile(config, fmt.Appendf(nil, "name = %q\nlisten = %q\n%s\nsecret_file = \"../secret\"\ndata_dir = \"agent\"\nruntime_dir = \"agent\"\n%s",
 		name, h.Addr, join, more), 0o600))
+	l.must(os.WriteFile(filepath.Join(h.dir, "my.cnf"), []byte(mycnf.Text), 0o600))
 	log, err := os.OpenFile(filepath.Join(h.dir, "agent.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	l.must(err)
 	defer log.Close()
@@ -146,7 +148,7 @@ func processesWith(text string) (pids []int) {
 
 // data is the configuration of a host with a mysqld.
 func data(vips string) string {
-	return "[mysql]\nmysqld = \"" + os.Getenv("HA_MYSQLD") + "\"\ndata_dir = \"data\"\n" +
+	return "[mysql]\nmysqld = \"" + os.Getenv("HA_MYSQLD") + "\"\ndata_dir = \"data\"\ndefaults_file = \"my.cnf\"\n" +
 		"options = [\"--innodb-buffer-pool-size=32M\", \"--loose-innodb-redo-log-capacity=16M\"]\n" + vips
 }
 
@@ -191,6 +193,7 @@ func (l *lan) insert(row int) error {
 	return err
 }
 
+//ha:run mysql=ci mariadb=long alone
 func TestVirtualIP(t *testing.T) {
 	l := newLAN(t, "n1", "n2", "w", "alone")
 

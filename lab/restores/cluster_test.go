@@ -19,9 +19,13 @@ import (
 	"ha/internal/api"
 	"ha/internal/polltest"
 	"ha/lab/load"
+	"ha/lab/mycnf"
 	"ha/mysqlctl/mysqltest"
 	"ha/xtra"
 )
+
+//ha:package mysql=release suite=disasters -all
+//ha:package mariadb=release -all
 
 // place is a block of addresses. A replacement gets the addresses of the cluster that it replaces.
 type place int
@@ -86,6 +90,7 @@ pid_file = "%[3]s/mysqld.pid"
 log_file = "%[3]s/mysqld.log"
 host = %[4]q
 mysqld = %[5]q
+defaults_file = %[6]q
 options = ["--innodb-buffer-pool-size=64M", "--loose-innodb-redo-log-capacity=48M", "--loose-mysqlx=OFF"]
 `
 
@@ -93,7 +98,9 @@ options = ["--innodb-buffer-pool-size=64M", "--loose-innodb-redo-log-capacity=48
 func (c *cluster) newHost(sections string) host {
 	n := c.node(c.place, c.hosts)
 	h := c.host(n.Name)
-	text := c.clientConfig() + fmt.Sprintf(hostConfig, n.Name, n.Agent, h.home, c.ip(c.place, c.hosts), c.box.Mysqld)
+	options := filepath.Join(h.home, "my.cnf")
+	c.writeFile(options, mycnf.Text)
+	text := c.clientConfig() + fmt.Sprintf(hostConfig, n.Name, n.Agent, h.home, c.ip(c.place, c.hosts), c.box.Mysqld, options)
 	if os.Geteuid() == 0 {
 		text += "user = \"root\"\n"
 	}

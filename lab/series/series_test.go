@@ -19,6 +19,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/polltest"
 	"ha/lab/load"
+	"ha/lab/mycnf"
 	"ha/lab/stage"
 	"ha/lab/truth"
 	"ha/mysqlctl/mysqltest"
@@ -86,6 +87,9 @@ func up(t *testing.T, mysqld, base string, o sandbox.Options) *cluster {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	o.Dir, o.Base, o.Binary, o.Mysqld = filepath.Join(dir, "s"), base, binary, mysqld
+	if o.DefaultsFile, err = mycnf.Write(dir, ""); err != nil {
+		t.Fatal(err)
+	}
 	s, st, err := sandbox.Up(ctx, o)
 	c := &cluster{T: t, Sandbox: s, epoch: st.Epoch}
 	if s != nil {
@@ -191,6 +195,8 @@ func (c *cluster) check() {
 }
 
 // A failover, a rebuild, a switchover and a backup on each series, under load.
+//
+//ha:run mysql=long
 func TestSeries(t *testing.T) {
 	for i, series := range []string{"8.0", "8.4"} {
 		t.Run(series, func(t *testing.T) {
@@ -285,6 +291,8 @@ func (c *cluster) mixed() string {
 // A cluster is upgraded from one series to the next under load: the replicas first, then the
 // role moves, then the former primary. No server is promoted that an older one would have to
 // follow.
+//
+//ha:run mysql=release suite=upgrade-mysql -all
 func TestUpgradeMySQL(t *testing.T) {
 	if !*all {
 		t.Skip("it takes minutes: make suite NAME=upgrade-mysql plays it")

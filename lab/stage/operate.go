@@ -3,9 +3,7 @@ package stage
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"ha/commands/sandbox"
@@ -18,24 +16,6 @@ func Await(ctx context.Context, limit time.Duration, try func(context.Context) e
 	defer cancel()
 	_, err := polltest.Until(ctx, limit, func() error { return try(ctx) })
 	return err
-}
-
-// UpWithSettings is like [Up], with lines for the [mysqld] section of every server's my.cnf.
-func UpWithSettings(ctx context.Context, binary, base, settings string) (*Stage, error) {
-	file, err := os.CreateTemp("", "ha-bench-*.cnf")
-	if err != nil {
-		return nil, err
-	}
-	_, err = fmt.Fprintf(file, "[mysqld]\n%s\n", settings)
-	if err := errors.Join(err, file.Close()); err != nil {
-		return nil, errors.Join(err, os.Remove(file.Name()))
-	}
-	st, err := UpWith(ctx, binary, sandbox.Options{Base: base, Witnesses: -1, DefaultsFile: file.Name()})
-	if err != nil {
-		return nil, errors.Join(err, os.Remove(file.Name()))
-	}
-	st.settingsFile = file.Name()
-	return st, nil
 }
 
 // HealthyPrimary waits until the cluster is healthy, and returns its primary.

@@ -18,6 +18,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/polltest"
 	"ha/lab/load"
+	"ha/lab/mycnf"
 	"ha/mysqlctl"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/mysqltest"
@@ -30,8 +31,6 @@ type Stage struct {
 	Dir     string
 	Flavor  flavor.Flavor
 	Servers []load.Server
-
-	settingsFile string // written by [UpWithSettings]
 }
 
 // Up builds ha (unless binary names one) and brings up three nodes at base.
@@ -39,13 +38,28 @@ func Up(ctx context.Context, binary, base string) (*Stage, error) {
 	return UpWith(ctx, binary, sandbox.Options{Base: base, Witnesses: -1})
 }
 
-// UpWith is like Up with other sandbox options.
+// UpWith is like Up with other sandbox options. Unless they name a my.cnf, the servers read that of package mycnf.
 func UpWith(ctx context.Context, binary string, o sandbox.Options) (*Stage, error) {
+	return up(ctx, binary, o, "")
+}
+
+// UpWithSettings is like [Up], with more lines for the [mysqld] group of every server's my.cnf.
+func UpWithSettings(ctx context.Context, binary, base, settings string) (*Stage, error) {
+	return up(ctx, binary, sandbox.Options{Base: base, Witnesses: -1}, settings)
+}
+
+func up(ctx context.Context, binary string, o sandbox.Options, settings string) (*Stage, error) {
 	dir, err := os.MkdirTemp("", "ha-bench-")
 	if err != nil {
 		return nil, err
 	}
 	st := &Stage{Dir: dir}
+	if o.DefaultsFile == "" {
+		if o.DefaultsFile, err = mycnf.Write(dir, settings); err != nil {
+			st.Down()
+			return nil, err
+		}
+	}
 	if binary == "" {
 		binary = filepath.Join(dir, "ha")
 		if err := Build(ctx, binary, "ha"); err != nil {
@@ -78,7 +92,8 @@ func mysqld() string {
 	if os.Getenv("HA_MYSQLD") != "" {
 		return ""
 	}
-	if path, err := filepath.Abs(".deps/mysql/bin/mysqld"); err == nil {
+	for _, server := range []string{"mysql-8.4", "mysql"} {
+		path, _ := filepath.Abs(".deps/" + server + "/bin/mysqld") // after an error, Stat fails too
 		if _, err := os.Stat(path); err == nil {
 			return path
 		}
@@ -95,7 +110,6 @@ func (st *Stage) Down() {
 		}
 	}
 	os.RemoveAll(st.Dir)
-	os.RemoveAll(st.settingsFile)
 }
 
 func (st *Stage) client() (*api.Client, error) {

@@ -11,6 +11,7 @@ import (
 
 	"ha/backup"
 	"ha/commands/sandbox"
+	"ha/lab/mycnf"
 )
 
 // largeRowShare is the part of the large file that holds rows.
@@ -29,7 +30,11 @@ func (b *bench) up(ctx context.Context) error {
 	if err := os.WriteFile(wrapper, fmt.Appendf(nil, "#!/bin/sh\nexec %q \"$@\" --found\n", binary), 0o700); err != nil {
 		return err
 	}
-	box, _, err := sandbox.Up(ctx, sandbox.Options{Dir: b.dir, Binary: wrapper, Mysqld: b.mysqld, Witnesses: -1})
+	options, err := mycnf.Write(b.dir, "")
+	if err != nil {
+		return err
+	}
+	box, _, err := sandbox.Up(ctx, sandbox.Options{Dir: b.dir, Binary: wrapper, Mysqld: b.mysqld, Witnesses: -1, DefaultsFile: options})
 	if box != nil {
 		b.box = box
 	}
