@@ -8,24 +8,24 @@ export HA_DEPS_DIR ?= $(CURDIR)/.deps
 # FLAVOR is mysql or mariadb. MARIADB is 10.11 or 11.8, and implies FLAVOR=mariadb.
 FLAVOR ?= $(if $(MARIADB),mariadb)
 on_mariadb := $(filter mariadb,$(FLAVOR))
-mysqld := $(abspath $(HA_DEPS_DIR))/mysql/bin/mysqld
-# MYSQL is 8.0 or 8.4. Setting it on the command line selects that series for any target.
-on_series := $(findstring command line,$(origin MYSQL))
-MYSQL ?= 8.4
-mariadbd := $(abspath $(HA_DEPS_DIR))/mariadb$(addprefix -,$(filter-out 10.11,$(MARIADB)))/bin/mariadbd
+deps_dir := $(abspath $(HA_DEPS_DIR))
+mariadbd := $(deps_dir)/mariadb$(addprefix -,$(filter-out 10.11,$(MARIADB)))/bin/mariadbd
+# MYSQL is 8.0 or 8.4, which come from conda-forge, or 9, which comes from Debian and needs nothing else.
+can_get_84 := $(or $(wildcard $(deps_dir)/mysql-8.4/.version),$(shell type -P micromamba mamba conda))
+MYSQL ?= $(if $(can_get_84),8.4,9)
+mysqld := $(deps_dir)/mysql$(addprefix -,$(filter-out 9,$(MYSQL)))/bin/mysqld
 
-# HA_MYSQLD is the server that the tests start. Without those variables it is your own, or else the newest MySQL.
-ifneq ($(on_series),)
-export HA_MYSQLD := $(abspath $(HA_DEPS_DIR))/mysql-$(MYSQL)/bin/mysqld
-else ifeq ($(FLAVOR),)
-export HA_MYSQLD ?= $(mysqld)
-else ifeq ($(FLAVOR),mysql)
-export HA_MYSQLD := $(mysqld)
-else ifeq ($(FLAVOR),mariadb)
+# HA_MYSQLD is the server that the tests start. Without those variables it is your own, or else that MySQL.
+ifeq ($(FLAVOR),mariadb)
 export HA_MYSQLD := $(mariadbd)
-else
+else ifneq ($(filter-out mysql,$(FLAVOR)),)
 $(error unknown FLAVOR "$(FLAVOR)": use FLAVOR=mysql or FLAVOR=mariadb)
+else ifneq ($(FLAVOR)$(findstring command line,$(origin MYSQL)),)
+export HA_MYSQLD := $(mysqld)
+else
+export HA_MYSQLD ?= $(mysqld)
 endif
+on_series := $(findstring $(deps_dir)/mysql-,$(HA_MYSQLD))
 
 .DEFAULT_GOAL := help
 # No target is a file.
@@ -34,7 +34,7 @@ endif
 help:
 	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } \
 		/^[a-z0-9-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' Makefile
-	@printf '\nTo choose another server than the newest MySQL, add MYSQL=8.0, MYSQL=8.4, FLAVOR=mariadb (10.11) or MARIADB=11.8.\n'
+	@printf '\nTo choose another server than MySQL $(MYSQL), add MYSQL=8.0, 8.4 or 9, FLAVOR=mariadb (10.11) or MARIADB=11.8.\n'
 
 # $(call list,PREFIX,FILE) prints the targets of a file, without the prefix.
 list = awk -F ':.*\#\# ' '/^[a-z0-9-]+:.*\#\# / { sub(/^$(1)/, "", $$1); printf "  %-15s %s\n", $$1, $$2 }' $(2)
@@ -47,19 +47,22 @@ run_or_list = if grep -q '^$(1)$(NAME):' $(2); then $(MAKE) --no-print-directory
 build: ## build ./ha, a static binary; needs only Go
 	@scripts/build.sh ha
 
-quick: ## run the tests that need no server (2 minutes)
-	@scripts/test.sh --background virtual_quick short
+quick: ## run the tests that need no server (3 minutes)
+	@scripts/test.sh -short
 
-# .ci/run adds stages with MORE_STAGES and MORE_IN_BACKGROUND.
-test: deps-tests ## run the linters and the tests, on real servers too (15 minutes)
-	@scripts/test.sh --background $(MORE_IN_BACKGROUND:%=%,)virtual,check smoke unit real $(MORE_STAGES)
+# .ci/run adds tests with TIER and SHARE.
+test: deps-tests ## run the linters and the tests, on real servers too (12 minutes)
+	@scripts/test.sh --check -tier $(or $(TIER),test) -share '$(SHARE)'
 
-test-all: deps-ci deps-benchmarks build-macos ## also run what CI runs, all end-to-end tests, and each benchmark briefly (3 hours or more)
-	@scripts/test.sh --background virtual_all,check unit real slow race_all virtual_race lab versions mysql_80 e2e rolling worlds chaos benchmarks; \
-	status=$$?; echo '== left out; run them with make suite NAME='; $(call list,,lab/suites.mk) | grep -v '^  e2e '; exit $$status
+RECORD ?= artifacts/release-check.jsonl
+release-check: deps-ci deps-benchmarks check build-macos ## run all that a release needs, or go on from RECORD= (root; many hours); option: BUDGET=minutes
+	@mkdir -p $(dir $(RECORD))
+	@HA_MYSQLD= scripts/test.sh --record $(RECORD) $(if $(BUDGET),--minutes $(BUDGET)) -tier release $(PACKAGES)
+
+test-all: release-check
 
 check: deps ## run gofmt, go vet and golangci-lint, and check the generated pages
-	@scripts/test.sh check pages
+	@scripts/test.sh --check -short ./commands ./internal/coded/codes ./agent/monitor/metrics ./internal/statefile ./scripts
 
 fmt: ## format the Go files and group their imports
 	go tool -modfile=scripts/tools/go.mod golangci-lint fmt ./...
@@ -83,7 +86,7 @@ bench: ## run the benchmark NAME=; without a name, list them
 	@$(call run_or_list,bench-,lab/bench/benchmarks.mk)
 
 race: deps ## run the tests that need no server with the race detector
-	@scripts/test.sh race_all virtual_race
+	@scripts/test.sh -tier release -race
 
 SEED ?= 1
 RUNS ?= 10000
@@ -100,8 +103,8 @@ chaos: deps ## inject random faults for MINUTES=30 (root); options: SEED, LAYOUT
 lab: deps ## start hosts, a network and a virtual IP on this machine
 	go run ./lab/up
 
-tutorial: deps ## start the tutorial's four hosts on this machine
-	go run ./lab/tutorial
+tutorial: deps-mysql-9 ## start the tutorial's four hosts on this machine
+	HA_MYSQLD=$(deps_dir)/mysql/bin/mysqld go run ./lab/tutorial
 
 ##@ Packaging
 
@@ -125,7 +128,11 @@ deps-tests: deps
 
 # Installs MySQL 8.4 from conda-forge, or 8.0 with MYSQL=8.0.
 deps-mysql:
-	@scripts/deps.sh mysql $(MYSQL)
+	@scripts/deps.sh mysql $(or $(filter-out 9,$(MYSQL)),8.4)
+
+# Installs MySQL 9 from Debian.
+deps-mysql-9:
+	@HA_MYSQLD= scripts/deps.sh
 
 # Installs both 8.0 and 8.4, if conda-forge is available.
 deps-older:
@@ -139,7 +146,7 @@ deps-mariadb-11:
 	@scripts/deps.sh mariadb 11.8
 
 # Installs everything that CI needs.
-deps-ci: deps-tests deps-older deps-mariadb deps-mariadb-11
+deps-ci: deps-tests deps-older deps-mysql-9 deps-mariadb deps-mariadb-11
 
 # Installs the programs that the benchmarks compare with, and their clients. That may need root.
 deps-benchmarks: deps

@@ -30,6 +30,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 // mysqlUser is the account of the test's host.
 const mysqlUser = 4711
 

@@ -16,6 +16,8 @@ import (
 	"ha/xtra"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 // writeBackups creates a directory with one-file backups, oldest first.
 func writeBackups(t *testing.T, names ...string) string {
 	t.Helper()

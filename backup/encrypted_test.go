@@ -26,6 +26,8 @@ func must(t *testing.T, err error) {
 
 // An encrypted server: its log can be examined, and its backup names its key, is refused without
 // that key and opens for a rescue with it. The live keyring is never written.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestEncryptedServer(t *testing.T) {
 	ctx, quiet := mysqltest.Ctx(t, 5*time.Minute), func(Progress) {}
 	keys := filepath.Join(t.TempDir(), "keys")

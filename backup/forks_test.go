@@ -31,6 +31,8 @@ func archiveAll(t *testing.T, n *mysqltest.Node, root string, line history.Line)
 }
 
 // One backup leads through a restore and a failover, without the mistake that was undone or the row that was lost.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestRestoreAcrossForks(t *testing.T) {
 	ctx, logs := mysqltest.Ctx(t, 5*time.Minute), t.TempDir()
 	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)

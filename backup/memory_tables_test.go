@@ -12,6 +12,8 @@ import (
 )
 
 // A restore whose last transactions were skipped for a MEMORY table has their GTIDs. A rescue can apply the next one.
+//
+//ha:run mysql=long mariadb=long mysql-9=release
 func TestRestoreEndsWithMemoryChanges(t *testing.T) {
 	ctx, quiet := mysqltest.Ctx(t, 5*time.Minute), func(Progress) {}
 	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
@@ -43,6 +45,8 @@ func TestRestoreEndsWithMemoryChanges(t *testing.T) {
 }
 
 // Rows that went from a MEMORY table into a durable one are not lost silently.
+//
+//ha:run mysql=long mariadb=long mysql-9=release
 func TestRestoreThatNeedsMemoryRows(t *testing.T) {
 	ctx, quiet := mysqltest.Ctx(t, 5*time.Minute), func(Progress) {}
 	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)

@@ -20,6 +20,8 @@ import (
 
 // A backup that would omit rows is refused unless the operator allows it. The manifest then lists
 // the tables, and a member restored from it has its data compared.
+//
+//ha:run mysql=long mariadb=long mysql-9=release
 func TestBackupWithoutRows(t *testing.T) {
 	mysqltest.SkipOnMariaDB(t, "mariadb-backup copies the tables of all engines")
 	n := mysqltest.Start(t, 1)[0]

@@ -16,6 +16,7 @@ import (
 	"ha/xtra"
 )
 
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestRestoreWithMisdatedCommits(t *testing.T) {
 	ctx := mysqltest.Ctx(t, 5*time.Minute)
 	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)

@@ -16,6 +16,9 @@ import (
 	"ha/lab"
 )
 
+//ha:run mysql=long suite=lab-fast alone
+//ha:run mariadb=long alone
+//ha:run mysql=release alone -all
 func TestDisk(t *testing.T) { strikeAll(t, "Disk and machine") }
 
 // A power loss keeps what was synced, and drops what was appended or overwritten since, on both disks of a host.
@@ -52,14 +55,15 @@ func TestPowerLossDropsUnsyncedData(t *testing.T) {
 
 func init() {
 	groups["Disk and machine"] = []fault{
-		{name: "data disk of the primary full", quick: true, moves: moved, direct: 10 * time.Second, vip: 10 * time.Second, inject: func(s *scene, st api.Status) {
+		// TestBubbleDeadlines in package agent limits the outages of a full disk, and of the crash that a read-only one causes.
+		{name: "data disk of the primary full", quick: true, moves: moved, inject: func(s *scene, st api.Status) {
 			at := time.Now()
 			s.must(s.host(st.Primary).Fill(lab.MySQLDisk))
 			s.takenOver(st.Primary, at, 30*time.Second)
 			s.must(s.host(st.Primary).Free(lab.MySQLDisk))
 		}},
 		// MySQL checks for free space only once a minute.
-		{name: "data disk of the primary full for a second", moves: moved, direct: 12 * time.Second, vip: 12 * time.Second, inject: func(s *scene, st api.Status) {
+		{name: "data disk of the primary full for a second", moves: moved, inject: func(s *scene, st api.Status) {
 			at := time.Now()
 			s.must(s.host(st.Primary).Fill(lab.MySQLDisk))
 			s.wait(time.Second)
@@ -86,7 +90,7 @@ func init() {
 				s.must(s.host(r).Free(lab.AgentDisk))
 			}
 		}},
-		{name: "file system of the primary read-only", quick: true, moves: moved, direct: 10 * time.Second, vip: 10 * time.Second, inject: func(s *scene, st api.Status) {
+		{name: "file system of the primary read-only", quick: true, moves: moved, inject: func(s *scene, st api.Status) {
 			h := s.host(st.Primary)
 			at := time.Now()
 			s.must(h.ReadOnly(lab.MySQLDisk))

@@ -16,6 +16,8 @@ import (
 	"ha/lab"
 )
 
+//ha:file mysql=release alone -all
+
 // hostFailures names the faults that are repeated without DNS.
 var hostFailures = []string{
 	"mysqld of the primary killed",

@@ -103,6 +103,8 @@ func swept(t *testing.T, maker int, had []string, least int) {
 }
 
 // Cleanup also works without a lab, and spares kept directories and those of live processes.
+//
+//ha:run none=test
 func TestScratchAndLoops(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	kept, err := lab.Scratch()
@@ -154,6 +156,8 @@ func remains(maker int, pids []string) string {
 }
 
 // Ctrl-C cancels the wait for an unhealthy cluster, which leaves time to remove the hosts.
+//
+//ha:run none=test
 func TestCancelEndsTheWait(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -11,6 +11,9 @@ import (
 	"ha/lab"
 )
 
+//ha:package mysql=long suite=lab-fast alone
+//ha:package mariadb=long alone
+
 var (
 	all      = flag.Bool("all", false, "try every fault, not the quick ones only")
 	table    = flag.String("table", "", "write what was seen to this `file`")

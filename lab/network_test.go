@@ -10,6 +10,9 @@ import (
 	"ha/lab"
 )
 
+//ha:run mysql=ci suite=lab-fast alone
+//ha:run mariadb=long alone
+//ha:run mysql=release alone -all
 func TestNetwork(t *testing.T) { strikeAll(t, "Network") }
 
 const (

@@ -15,6 +15,9 @@ import (
 	"ha/raftfsm"
 )
 
+//ha:run mysql=ci suite=lab-fast alone
+//ha:run mariadb=long alone
+//ha:run mysql=release alone -all
 func TestProcess(t *testing.T) { strikeAll(t, "Process") }
 
 func init() {
@@ -63,7 +66,8 @@ func init() {
 			s.must(s.Grow(100, 20*time.Second))
 			thaw()
 		}},
-		{name: "agents of all killed at once", direct: time.Second, vip: time.Second, inject: func(s *scene, _ api.Status) {
+		// TestBubbleDeadlines in package agent limits the outage.
+		{name: "agents of all killed at once", inject: func(s *scene, _ api.Status) {
 			for _, h := range s.Hosts {
 				h.Signal(lab.Agent, unix.SIGKILL)
 			}

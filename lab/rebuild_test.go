@@ -15,6 +15,10 @@ import (
 
 // TestCopies injects network and disk faults during a rebuild; lab/e2e has the other rebuild faults.
 // Later faults get a new lab, because this one has many rows to recover and compare.
+//
+//ha:run mysql=long suite=lab-fast alone
+//ha:run mariadb=long alone
+//ha:run mysql=release suite=copies-all alone -all
 func TestCopies(t *testing.T) {
 	strikeAll(t, "Copies")
 	endShared()

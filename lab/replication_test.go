@@ -15,6 +15,9 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:run mysql=long suite=lab-fast alone
+//ha:run mariadb=long alone
+//ha:run mysql=release alone -all
 func TestReplication(t *testing.T) { strikeAll(t, "Replication") }
 
 func init() {

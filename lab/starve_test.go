@@ -17,6 +17,8 @@ var starve = flag.Duration("starve", 0, "how long to starve all hosts of CPU tim
 
 // TestStarvation checks that ha kills no server for being slow, and that the cluster recovers by itself. Where the
 // agents are starved too, a primary may lose its lease and be fenced.
+//
+//ha:run mysql=release alone -starve=3m
 func TestStarvation(t *testing.T) {
 	if *starve == 0 {
 		t.Skip("not asked for: make suite NAME=starvation")

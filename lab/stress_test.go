@@ -28,6 +28,8 @@ const (
 
 // TestStress checks that no node is declared dead under CPU overload and briefly suspended agents,
 // combined in turn with packet loss, high latency and stalls of the primary's disk.
+//
+//ha:run mysql=release alone -stress=5m
 func TestStress(t *testing.T) {
 	if *stress == 0 {
 		t.Skip("not asked for: make suite NAME=stress MINUTES=20")

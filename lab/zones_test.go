@@ -15,6 +15,8 @@ import (
 	"ha/lab/load"
 )
 
+//ha:file mysql=release suite=zones alone -all
+
 // newZoneScene starts a lab under load, with a data host for each letter of zones.
 func newZoneScene(t *testing.T, zones string, policy ...string) *scene {
 	t.Helper()

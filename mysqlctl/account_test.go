@@ -10,6 +10,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 func TestDropWithoutPassword(t *testing.T) {
 	if mysqltest.OnMariaDB(t) {
 		t.Skip("release 0.3.0 had no witness that keeps the log on MariaDB")

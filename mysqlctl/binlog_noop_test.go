@@ -117,6 +117,7 @@ func TestNoOpTransactions(t *testing.T) {
 	}
 }
 
+//ha:run mariadb=ci mariadb-11.8=release
 func TestNoOpIsErrantWithoutEmptyTransactions(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL has empty transactions")

@@ -16,6 +16,8 @@ import (
 
 // A replica that ha has released replicates under the server's default name for the relay log, and again when ha
 // takes it back. A relay log that is not applied yet stays on disk.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestReleasedReplicaReplicates(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL keeps its relay log")

@@ -60,6 +60,7 @@ func wantRows(t *testing.T, n *mysqltest.Node, keep gtid.Set, v, count string) {
 	}
 }
 
+//ha:run mariadb=ci mariadb-11.8=release
 func TestRollbackOnlyAtThePlannedStart(t *testing.T) {
 	n := loneMariaDB(t)
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
@@ -109,6 +110,7 @@ func TestRollbackOnlyAtThePlannedStart(t *testing.T) {
 	}
 }
 
+//ha:run mariadb=ci mariadb-11.8=release
 func TestRollbackSpansFiles(t *testing.T) {
 	n := loneMariaDB(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -135,6 +137,8 @@ func TestRollbackSpansFiles(t *testing.T) {
 }
 
 // KILL QUERY commits a waiting transaction. The truncation must not hide its GTID.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestRollbackKeepsReleasedCommit(t *testing.T) {
 	n := loneMariaDB(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -160,6 +164,8 @@ func TestRollbackKeepsReleasedCommit(t *testing.T) {
 }
 
 // MariaDB refuses to truncate if a change without a transaction follows a prepared one, even if both are to be kept.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestRollbackRefusedByServer(t *testing.T) {
 	n := loneMariaDB(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -188,6 +194,8 @@ func TestRollbackRefusedByServer(t *testing.T) {
 }
 
 // The successor has received a CREATE USER that was still waiting at the crash. Recovery keeps the GTID without the user.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestUnfinishedChangeMarksDataUnverified(t *testing.T) {
 	n := loneMariaDB(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -208,6 +216,8 @@ func TestUnfinishedChangeMarksDataUnverified(t *testing.T) {
 }
 
 // MariaDB rolls back nothing but rows of transactional tables.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestRollbackRefusesOtherChanges(t *testing.T) {
 	n := loneMariaDB(t)
 	ctx := mysqltest.Ctx(t, 5*time.Minute)

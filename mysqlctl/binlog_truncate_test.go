@@ -183,6 +183,8 @@ func sameTables(t *testing.T, a, b *mysqltest.Node) {
 
 // Rule R9 on real servers: a primary with waiting commits is killed, its acker is promoted, and the
 // old primary is truncated and rejoins.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestTruncateAndRejoin(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	mysqltest.Primary(t, 1, nodes...)

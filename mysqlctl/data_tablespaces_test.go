@@ -10,6 +10,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestUnreadableTablespaces(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, 4*enough)

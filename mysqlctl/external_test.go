@@ -114,6 +114,8 @@ func TestExternalSource(t *testing.T) {
 }
 
 // A replica that began as a copy has not logged the transactions of its source's predecessors.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestRepairGTIDs(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := nodes[0], nodes[1]
@@ -192,6 +194,7 @@ func galeraNode(t *testing.T, n *mysqltest.Node, provider, peers string) *exec.C
 	return mysqld
 }
 
+//ha:run mariadb=ci mariadb-11.8=release
 func TestGalera(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL has no Galera")

@@ -86,6 +86,7 @@ func sorted(list string) string {
 	return strings.Join(slices.Sorted(strings.SplitSeq(list, ",")), ",")
 }
 
+//ha:run mariadb=ci mariadb-11.8=release
 func TestDomainsAgainstServer(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("only MariaDB has domain GTIDs")

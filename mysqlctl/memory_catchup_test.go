@@ -23,6 +23,8 @@ func stoppedWithMemoryTable(t *testing.T) (ctx context.Context, p, r *mysqltest.
 }
 
 // The rows were read at a commit that a failover has lost, so the applier never stops at their position.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestRefillAtALostCommitIsGivenUp(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL reports no commit that a failover can lose")

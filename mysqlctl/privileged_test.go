@@ -21,6 +21,8 @@ import (
 )
 
 // The steps share their servers, and depend on their order.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestAccountsThatIgnoreReadOnly(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL has super_read_only")

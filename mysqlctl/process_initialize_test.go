@@ -33,6 +33,8 @@ func TestInitializeWithRootBySocket(t *testing.T) {
 }
 
 // Sandboxes initialize their data directories without a socket, and several may do so in one working directory.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestInitializeIgnoresWorkingDirectory(t *testing.T) {
 	c := mysqltest.Config(t, t.TempDir())
 	c.Socket, c.PidFile = "", ""
@@ -51,6 +53,8 @@ func TestInitializeIgnoresWorkingDirectory(t *testing.T) {
 }
 
 // mariadb-install-db follows the cause of a failure with general advice, and some causes never reach the error log.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestInitializeReportsFailureOfScript(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL needs no script to initialize a data directory")

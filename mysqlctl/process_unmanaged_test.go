@@ -38,6 +38,8 @@ func TestUnmanagedMysqld(t *testing.T) {
 
 // A MariaDB server that is started without ha has the server_id of my.cnf, which other hosts may have too. A replica
 // also discards its relay log, so it must not be taken for the acker that it was.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestUnmanagedServerIDIsNotKept(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL keeps its UUID and its relay log")

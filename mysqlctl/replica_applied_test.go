@@ -45,6 +45,7 @@ func checkApplied(t *testing.T, r *mysqltest.Node) bool {
 	return doubted
 }
 
+//ha:run mariadb=ci mariadb-11.8=release
 func TestUsedUpGTIDLosesNoCommit(t *testing.T) {
 	needsMariaDBApplier(t)
 	nodes := mysqltest.Start(t, 2)
@@ -119,6 +120,8 @@ func TestUsedUpGTIDLosesNoCommit(t *testing.T) {
 }
 
 // Neither an archive nor a restore may take the replica's version of the statement for the primary's.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestUsedUpGTIDIsNotRestored(t *testing.T) {
 	needsMariaDBApplier(t)
 	nodes := mysqltest.Start(t, 2)
@@ -175,6 +178,8 @@ func TestUsedUpGTIDIsNotRestored(t *testing.T) {
 }
 
 // The rows decide: a replica whose new column differs must be in doubt, and one with an ordinary default must not.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestRandomDefaultsAreEqualOrDoubted(t *testing.T) {
 	needsMariaDBApplier(t)
 	nodes := mysqltest.Start(t, 2)
@@ -211,6 +216,7 @@ func TestRandomDefaultsAreEqualOrDoubted(t *testing.T) {
 	}
 }
 
+//ha:run mariadb=ci mariadb-11.8=release
 func TestDomainsAreAppliedInOrder(t *testing.T) {
 	needsMariaDBApplier(t)
 	nodes := mysqltest.Start(t, 2)
@@ -264,6 +270,8 @@ func TestDomainsAreAppliedInOrder(t *testing.T) {
 }
 
 // Two overlapping inserts leave a table without a key in another order on the replica. The rows decide here too.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestRandomNumberingIsEqualOrDoubted(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]

@@ -19,6 +19,8 @@ import (
 )
 
 // A replica that is cut off inside a statement ends up with each row once, or with unverified data.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestPartlyAppliedChange(t *testing.T) {
 	nodes := mysqltest.Start(t, 2, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--max-relay-log-size=65536") })
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
@@ -108,6 +110,8 @@ func stallingLink(t *testing.T, p *mysqltest.Node) (link mysqlctl.Source, stalle
 }
 
 // The applier is stopped inside a statement that it has received completely.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestApplierStoppedInsideChange(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]

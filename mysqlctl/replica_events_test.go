@@ -8,6 +8,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:run mariadb=ci mariadb-11.8=release
 func TestFormerPrimaryRunsNoEvents(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	if p.Monitor.Flavor().Has(flavor.SuperReadOnly) {

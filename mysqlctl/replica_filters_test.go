@@ -35,6 +35,8 @@ func TestFiltersAreReported(t *testing.T) {
 }
 
 // These settings make a replica store other data than its source, without an error.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestSettingsThatChangeReplicatedData(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL has neither variable")
@@ -48,6 +50,8 @@ func TestSettingsThatChangeReplicatedData(t *testing.T) {
 }
 
 // A replica that drops the events of sessions with skip_replication still acknowledges them.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestSkippedEventsAreAFilter(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL has no skip_replication")

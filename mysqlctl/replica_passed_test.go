@@ -10,6 +10,8 @@ import (
 
 // The last transaction of a primary changes nothing, so MariaDB's replicas do not log it. They must still have its
 // GTID under the next primary, whether they had received it or not.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestLastTransactionChangesNothing(t *testing.T) {
 	nodes := mysqltest.Start(t, 4)
 	p, next, behind := mysqltest.Primary(t, 0, nodes...), nodes[1], nodes[3]

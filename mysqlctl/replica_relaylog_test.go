@@ -19,6 +19,8 @@ import (
 
 // An acker is the only holder of acknowledged rows that it has not applied, and restarts. Whichever operation
 // starts a replication thread first, the rows must survive it.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestRestartedAckerKeepsItsRelayLog(t *testing.T) {
 	nodes := mysqltest.Start(t, 3, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--max-relay-log-size=8192") })
 	p, empty, r := mysqltest.Primary(t, 1, nodes...), nodes[1], nodes[2]
@@ -90,6 +92,8 @@ func TestDumpThreadsNameTheirReplicas(t *testing.T) {
 }
 
 // A server keeps its identity across restarts, and gets a new one when auto.cnf is removed.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestIdentityIsKeptAndRenewed(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -125,6 +129,8 @@ func TestStoppingReceiverDoesNotKeepTheRelayLog(t *testing.T) {
 }
 
 // A dump of a MariaDB server may set gtid_slave_pos, to GTIDs that no replica of the importing primary will ever get.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestImportedPositionIsNotExecuted(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL has no gtid_slave_pos")
@@ -151,6 +157,8 @@ func TestImportedPositionIsNotExecuted(t *testing.T) {
 }
 
 // A poll that meets the agent's own change of the channel must not report the relay log as damaged.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestStatusDuringChangesOfTheChannel(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("the status of MySQL does not read the relay log")
@@ -177,6 +185,8 @@ func TestStatusDuringChangesOfTheChannel(t *testing.T) {
 }
 
 // A server that was loaded from a dump, or was once a replica, has a position but no binary log.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestPositionWithoutBinaryLogIsKept(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL has no gtid_slave_pos")
@@ -194,6 +204,8 @@ func TestPositionWithoutBinaryLogIsKept(t *testing.T) {
 
 // A parallel applier commits domains out of order, so the relay log can hold executed transactions behind one
 // that is not.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestRelayLogWithTwoDomainsIsApplied(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL has no domains")

@@ -11,6 +11,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:run mariadb=ci mariadb-11.8=release
 func TestCrashedReplicaIsCompared(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL commits account statements and XA together with their GTIDs")
@@ -59,6 +60,8 @@ func TestCrashedReplicaIsCompared(t *testing.T) {
 }
 
 // No agent sees the server run. It must not serve its binary log to a replica that needs the missing transactions.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestReplicationWithoutAgentLeavesNoGap(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL counts transactions that it has not logged as purged")

@@ -14,6 +14,8 @@ import (
 )
 
 // A skip counter that finds nothing to skip stays set, and would drop the next transaction that arrives.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestSkipCounterIsClearedAndReported(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL refuses a skip counter with GTIDs")
@@ -50,6 +52,8 @@ func TestSkipCounterIsClearedAndReported(t *testing.T) {
 
 // A replica without a filter can apply a transaction and log nothing. So a gtid_slave_pos that is ahead of the
 // binary log must count as executed, or a drain would never end.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestAppliedButUnloggedTransactionIsExecuted(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL has no gtid_slave_pos")
@@ -80,6 +84,8 @@ func takeDoubt(t *testing.T, n *mysqltest.Node) string {
 }
 
 // No poll sees the operator at work, and a later transaction hides the gap in the replica's GTIDs.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestSkipByHandMarksTheData(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL has no gtid_slave_pos, and refuses a skip counter with GTIDs")
@@ -132,6 +138,8 @@ func TestSkipByHandMarksTheData(t *testing.T) {
 }
 
 // A false alarm on all replicas would block a failover.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestOrdinaryWorkIsNoSkip(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL has no gtid_slave_pos")
@@ -182,6 +190,8 @@ func TestOrdinaryWorkIsNoSkip(t *testing.T) {
 }
 
 // The error log is rotated or grows before a restarted agent reads it.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestSkipIsFoundAfterRotation(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL refuses a skip counter with GTIDs")

@@ -11,6 +11,8 @@ import (
 
 // MariaDB does not sync the files that describe a channel, so a power failure can leave them empty. A replica that
 // does not acknowledge gets a new channel.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestFollowReplacesAChannelWithEmptyFiles(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL keeps its channels in InnoDB tables")

@@ -13,6 +13,8 @@ import (
 )
 
 // Replication is cut off inside a MyISAM statement while no agent can examine the relay log.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestUnseenInterruption(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]

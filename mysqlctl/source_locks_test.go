@@ -11,6 +11,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:run mysql=test mariadb=ci mysql-9=release mysql-8.0=long
 func TestKillReadLocks(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	p.Exec("CREATE TABLE app.held (i INT PRIMARY KEY)", "INSERT INTO app.held VALUES (1)",
@@ -82,6 +83,8 @@ func TestKillReadLocks(t *testing.T) {
 }
 
 // Clients may be reading when a promotion looks for read locks.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestKillReadLocksSparesOrdinaryWork(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	p.Exec("INSERT INTO app.t (v) VALUES ('x')")
@@ -105,6 +108,8 @@ func TestKillReadLocksSparesOrdinaryWork(t *testing.T) {
 }
 
 // A dump of many small tables is often between two statements, where the server does not show what it runs.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestKillReadLocksFindsBusySession(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx, stop := context.WithCancel(mysqltest.Ctx(t, 2*time.Minute))

@@ -10,6 +10,8 @@ import (
 
 // A replica receives all waiting commits before it acknowledges. They must finish once it does, although no further
 // commit can be logged, and they must not finish for a replica that lacks one of them.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestLostAcknowledgementIsRepeated(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL logs further commits, and a barrier releases the earlier ones")

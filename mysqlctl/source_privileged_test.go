@@ -11,6 +11,8 @@ import (
 )
 
 // A procedure that root has created writes on a read-only server, whoever calls it.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestRoutinesThatIgnoreReadOnly(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL has super_read_only")

@@ -32,6 +32,8 @@ func testWaitExecuted(t *testing.T, p, r *mysqltest.Node) {
 
 // MariaDB reports a transaction once the applier has logged it. The commit can follow much later on a slow disk, or,
 // as here, if it waits for an acknowledgement.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestWaitExecutedWaitsForTheCommit(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, replica := mysqltest.Primary(t, 0, nodes...), nodes[1]

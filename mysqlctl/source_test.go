@@ -99,6 +99,8 @@ func watch(t *testing.T, n *mysqltest.Node) (stop func()) {
 }
 
 // A commit waits indefinitely without an acker and completes once there is one. Nothing else releases it.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestACommitWaitsForItsAck(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
@@ -490,6 +492,8 @@ func TestDisablingSemiSyncIsNotInterrupted(t *testing.T) {
 }
 
 // On MariaDB, the query for the log's filters queues behind two waiting commits, and ignores KILL.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestKillOwnSessionsSkipsBlockedRead(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("waiting commits do not block this query on MySQL")

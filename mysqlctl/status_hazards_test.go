@@ -10,6 +10,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:run mariadb=ci mariadb-11.8=release
 func TestSilentHazards(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL has no sequences, and upgrades its system tables itself")

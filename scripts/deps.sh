@@ -17,6 +17,7 @@
 #                         with mariadb-server, for the installation test (needs root)
 #   deps.sh systemd [mariadb]  the same with systemd, for the test of the first week (needs root)
 #   deps.sh ansible [mariadb]  the same with systemd, sshd and Ansible (needs root)
+#   deps.sh packages      a root directory with systemd and no server, for the test of the packages (needs root)
 #   deps.sh container     Podman, Docker Compose, and the parts of the container test's images (needs root)
 #   deps.sh kubernetes    Kubernetes, containerd, Helm, SeaweedFS, and the parts of the images (needs root)
 #
@@ -658,7 +659,7 @@ get_series() {
 	rm -rf "$root"
 	if ! conda create -y -q -p "$root" --override-channels -c conda-forge "mysql-server=$version" "mysql-client=$version" >"$log" 2>&1; then
 		tail -n 20 "$log" >&2
-		lack "mysql $series" "it could not be installed (log: $log). Or set HA_MYSQLD to a mysqld $series of your own and run: scripts/test.sh real"
+		lack "mysql $series" "it could not be installed (log: $log). Add MYSQL=9 to use Debian's MySQL instead, or set HA_MYSQLD to a mysqld of your own"
 		return
 	fi
 	if ! try_mysql "$root"; then
@@ -821,6 +822,10 @@ if [[ ${1:-} == debian || ${1:-} == systemd || ${1:-} == ansible ]]; then
 	((${#missing[@]} == 0)) || exit 1
 	say "a Debian with ${system[2]} $(cat "${system[0]}/version") in ${system[0]}/root"
 	exit 0
+fi
+
+if [[ ${1:-} == packages ]]; then
+	exec lab/packages/root.sh "$deps/packages/root"
 fi
 
 if [[ ${1:-} == container ]]; then

@@ -47,47 +47,6 @@ func readText(t *testing.T, path string) string {
 }
 
 // go test passes when -run matches nothing, so a renamed test would silently drop out of its suite.
-func TestSuitesExist(t *testing.T) {
-	t.Chdir("..")
-	listed := map[string]bool{}
-	for line := range strings.Lines(readText(t, "scripts/suites.txt")) {
-		fields := strings.Fields(line)
-		if len(fields) == 0 || strings.HasPrefix(line, "#") {
-			continue
-		}
-		if len(fields) < 2 {
-			t.Fatalf("suites.txt: %q names no package", line)
-		}
-		listed[fields[0]] = true
-		tests := testsIn(t, fields[1])
-		for _, name := range fields[2:] {
-			if !strings.HasPrefix(name, "-") && !slices.Contains(tests, name) {
-				t.Errorf("suites.txt: package %s has no test %s", fields[1], name)
-			}
-		}
-	}
-
-	used := map[string]bool{}
-	for _, call := range regexp.MustCompile(`(?:jobs|packages)_of ([a-z0-9_ ]+)`).FindAllStringSubmatch(readText(t, "scripts/test.sh"), -1) {
-		for set := range strings.FieldsSeq(call[1]) {
-			used[set] = true
-			if !listed[set] {
-				t.Errorf("test.sh uses the set %s, which suites.txt lacks", set)
-			}
-		}
-	}
-	for set := range listed {
-		if !used[set] {
-			t.Errorf("suites.txt has the set %s, which test.sh does not use", set)
-		}
-	}
-
-	// test.sh finds the tests in virtual time by their prefix.
-	if !slices.ContainsFunc(testsIn(t, "./agent/..."), regexp.MustCompile(`^TestBubble`).MatchString) {
-		t.Error("no test is named TestBubble...: update the variable bubbles in test.sh")
-	}
-}
-
 // Every package that the Makefile names exists, and every alternative of a -run pattern matches a test.
 func TestMakefileSelectsTests(t *testing.T) {
 	t.Chdir("..")

@@ -223,6 +223,8 @@ func TestAgentKilled(t *testing.T) {
 }
 
 // TestHolder is the helper process that TestAgentKilled kills.
+//
+//ha:run none=manual
 func TestHolder(t *testing.T) {
 	lease, err := time.ParseDuration(os.Getenv("VIP_TEST_HOLDER"))
 	if err != nil {

@@ -23,6 +23,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 // rig is a primary, and a replica whose agent may acknowledge.
 type rig struct {
 	*Server
@@ -152,6 +154,8 @@ func (r *rig) awaitLoad() {
 
 // The primary dies and the replica's host loses its unsynced relay logs. The agent's log still has
 // every acknowledged transaction.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestNothingIsLostWithTheRelayLogs(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -188,6 +192,8 @@ func TestNothingIsLostWithTheRelayLogs(t *testing.T) {
 
 // A power loss leaves holes in the relay logs of a replica with a large backlog. The replica discards
 // them and continues.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestDamagedRelayLogs(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)

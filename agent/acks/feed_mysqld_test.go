@@ -9,6 +9,8 @@ import (
 )
 
 // Only the agent has three transactions. mysqld applies those that are not skipped, and the files are kept.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestSkip(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)

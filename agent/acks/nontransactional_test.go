@@ -9,6 +9,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestLogWaitsForMysqldWithMyISAMRows(t *testing.T) {
 	r := newRig(t)
 	r.follow()

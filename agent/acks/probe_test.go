@@ -13,6 +13,8 @@ import (
 )
 
 // While mysqld could not fetch from the agent's log, mysqld acknowledges and the status says why.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestRefusedFetchShowsBeforeAFailover(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)

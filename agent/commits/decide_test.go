@@ -11,6 +11,8 @@ import (
 	"ha/raftfsm"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 const (
 	uuidA = "aaaaaaaa-0000-0000-0000-000000000000"
 	uuidB = "bbbbbbbb-0000-0000-0000-000000000000"

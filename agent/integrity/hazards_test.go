@@ -14,6 +14,8 @@ import (
 	"ha/raftfsm"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 func TestHazardCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := hazardCheck{log: slog.New(slog.DiscardHandler)}

@@ -14,6 +14,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 // openRoot records that a server was initialized with an empty root password.
 type openRoot struct {
 	mysqld.Lifecycle
@@ -40,6 +42,8 @@ func TestFailedWriteDoesNotLeaveRootOpen(t *testing.T) {
 
 // Root gets an empty password only if the server rejects the login by socket. After any other failure,
 // the agent must try the same initialization again.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestRootIsOpenOnlyWithoutSocketLogin(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("needs to run as root")

@@ -14,6 +14,8 @@ import (
 	"ha/mysqlctl/process"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 // A cluster is bootstrapped on existing data only if their server is stopped and is not a replica.
 func TestMayTakeOver(t *testing.T) {
 	n := mysqltest.New(t)

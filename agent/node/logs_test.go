@@ -15,6 +15,8 @@ import (
 
 // With logs on a separate disk, a copy starts its own logs there. Restored data get their logs back,
 // and removed data are removed with their logs.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestRealRebuildWithLogsElsewhere(t *testing.T) {
 	c := newCell(t, 2, func(c *mysqlctl.Config) {
 		logs := t.TempDir()

@@ -40,22 +40,16 @@ func TestRealFailover(t *testing.T) {
 	w := write(t, a.App, 8)
 	polltest.Eventually(t, 10*time.Second, "load", func() bool { return w.count.Load() > 200 })
 
-	// kill -9 is reported within 300 ms.
-	began := time.Now()
+	// TestExitIsReportedAtOnce checks how soon.
 	a.Signal(syscall.SIGKILL)
 	polltest.Eventually(t, 5*time.Second, "exit reported", func() bool { return a.report().Mysqld == raftfsm.MysqldDown })
-	if took := time.Since(began); took > 300*time.Millisecond {
-		t.Errorf("the exit was reported after %s", took)
-	} else {
-		t.Logf("exit reported after %s", took)
-	}
 	// The dead primary's position is read offline; its mysqld stays down.
 	dead := a.must(raftfsm.Order{Op: raftfsm.OpSeal, Former: true})
 	if dead.Running || a.Process.Alive() || dead.ServerUUID == "" {
 		t.Errorf("%+v", dead)
 	}
 
-	began = time.Now()
+	began := time.Now()
 	sb := b.must(raftfsm.Order{Op: raftfsm.OpSeal})
 	sd := d.must(raftfsm.Order{Op: raftfsm.OpSeal})
 	best, other := b, d
@@ -128,6 +122,8 @@ func (m *cellNode) rebuilt(lease uint64) {
 }
 
 // Data that mysqld does not start on are replaced by way of a temporary server.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestRealRebuildOfBrokenData(t *testing.T) {
 	c := newCell(t, 2)
 	a, b := c.nodes[0], c.nodes[1]
@@ -380,6 +376,8 @@ func TestRealReplicaKeepsItsBinlogShort(t *testing.T) {
 
 // MariaDB reports a transaction once the applier has logged it, so a failover may find nothing left to apply. The commit
 // can follow much later: on a slow disk, or, as here, if it waits for an acknowledgement.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestRealPromotionWaitsForTheLastCommit(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("MySQL reports a transaction after its commit")

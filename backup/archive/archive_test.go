@@ -29,6 +29,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 // cluster fakes the replicated state's set of safe transactions.
 type cluster struct {
 	mu      sync.Mutex

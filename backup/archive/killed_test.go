@@ -81,6 +81,8 @@ func (s *fatalStore) Delete(ctx context.Context, name string) error {
 
 // A process is killed at each step of uploading, merging and pruning. The store never has a gap or loses a transaction
 // that must be kept, and the next process completes the work.
+//
+//ha:run mysql=release suite=disasters HA_KILLS=1
 func TestKilledAtEachStep(t *testing.T) {
 	var job killedJob
 	if text := os.Getenv(killedJobEnv); text != "" {

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 // The xtrabackup output is from its documentation; the mariadb-backup output is real.
 func TestFits(t *testing.T) {
 	const (

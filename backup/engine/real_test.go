@@ -86,6 +86,8 @@ func follows(t *testing.T, n, source *mysqltest.Node, tables string) {
 
 // A copy taken under load replicates from its donor, which proves that its position is exact. Being
 // one transaction off would stop replication or change the checksums.
+//
+//ha:run mariadb=ci disk
 func TestMariaDBCopyFollowsItsDonor(t *testing.T) {
 	src, d := realDonor(t)
 	// Each transaction of the load adds one to the position and one to the rest, so the result never changes.
@@ -129,6 +131,8 @@ func writeAs(n *mysqltest.Node, domain, serverID int) {
 
 // A copy has the last GTID of every server, although the tool records at most one for each domain. That holds with
 // settings that ha or the tool cannot guess, and after a crash at any step of the first start.
+//
+//ha:run mariadb=ci disk
 func TestMariaDBCopyHasExactGTIDs(t *testing.T) {
 	needsMariaDB(t)
 	keys := filepath.Join(t.TempDir(), "keys")
@@ -175,6 +179,8 @@ func TestMariaDBCopyHasExactGTIDs(t *testing.T) {
 
 // A parallel applier lets the tool pass while later transactions are prepared and wait for an earlier one.
 // The copy contains them, but not their GTIDs.
+//
+//ha:run mariadb=ci disk
 func TestMariaDBCopyOfParallelApplier(t *testing.T) {
 	needsMariaDB(t)
 	nodes := mysqltest.Start(t, 2, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--slave-parallel-threads=4") })
@@ -201,6 +207,8 @@ func TestMariaDBCopyOfParallelApplier(t *testing.T) {
 
 // While a commit waits for its acknowledgement, there is no copy. The tool gives up its place in the queue
 // for the lock, and does so at once if the primary changes.
+//
+//ha:run mariadb=ci disk
 func TestMariaDBCopyBehindWaitingCommit(t *testing.T) {
 	needsMariaDB(t)
 	src := mysqltest.Primary(t, 1, mysqltest.Start(t, 1)...)
@@ -238,6 +246,7 @@ func nothingLeft(t *testing.T, d *Donor, p xtra.Place) {
 	})
 }
 
+//ha:run mariadb=ci disk
 func TestMariaDBBrokenCopyIsNone(t *testing.T) {
 	src, d := realDonor(t)
 	defer load(t, src)()

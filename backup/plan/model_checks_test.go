@@ -39,6 +39,8 @@ var mustCover = []string{
 	"unlabelled backup and logs", "listed moment", "required moment", "refused choice",
 }
 
+//ha:run none=test
+//ha:run none=release idle -model.runs=5000
 func TestModel(t *testing.T) {
 	playSeeds(t, mustCover, func(w *world, _ uint64) { w.play() })
 }

@@ -50,6 +50,9 @@ var mutants = []struct{ name, file, old, new string }{
 }
 
 // Without -mutants, this only checks that each mutant still applies.
+//
+//ha:run none=test
+//ha:run none=release idle -mutants=5000
 func TestMutants(t *testing.T) {
 	for _, m := range mutants {
 		t.Run(m.name, func(t *testing.T) {

@@ -19,6 +19,8 @@ import (
 )
 
 // The whole files that earlier releases uploaded are listed, measured, downloaded and pruned.
+//
+//ha:run mysql=long disk
 func TestLogsOfEarlierReleases(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a server: not with -short")

@@ -71,6 +71,8 @@ func states(t *testing.T, s *s3.Store) string {
 }
 
 // Backups and logs are stored on a real server, and partial uploads never count as complete.
+//
+//ha:run mysql=long disk
 func TestStore(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a server: not with -short")

@@ -22,6 +22,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {

@@ -12,6 +12,8 @@ import (
 	"ha/mysqlctl/binlog/summary"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 const (
 	cascading = "FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE ON UPDATE CASCADE"
 	household = `CREATE TABLE p (id INT PRIMARY KEY, v CHAR(9)); INSERT INTO p VALUES (1, 'ann'), (2, 'bob');

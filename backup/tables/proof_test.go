@@ -103,6 +103,7 @@ CREATE TABLE t (id INT PRIMARY KEY, ts TIMESTAMP, day DATE AS (DATE(ts)) STORED)
 		query: "SELECT * FROM c", want: "8 2", listed: "(1)(7)", report: "also leaves out 1 row"},
 }
 
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestProof(t *testing.T) {
 	run := startPair(t)
 	for i, c := range wrongScripts {

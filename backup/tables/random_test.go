@@ -187,6 +187,9 @@ func (s *server) sorted(query string) string {
 }
 
 // An undo is exact or refused. The test runs the SQL with the server's own client, and compares the rows itself.
+//
+//ha:run mysql=long mariadb=long mysql-9=release
+//ha:run mysql=release mariadb=release -undo.seed=31 -undo.seeds=200
 func TestRandomTables(t *testing.T) {
 	run := startPair(t)
 	var families [][]columnType

@@ -30,6 +30,8 @@ func (r *testSandbox) wants(code int, texts []string, args ...string) string {
 }
 
 // Routine operations on a healthy cluster.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestOperate(t *testing.T) {
 	r := newTestSandbox(t, "127.0.49.0")
 	r.up()

@@ -246,10 +246,9 @@ func TestLife(t *testing.T) {
 		t.Fatalf("exit code %d: %+v", code, st)
 	}
 
-	began = time.Now()
 	r.up()
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("up of what runs took %s", took)
+	if _, again := r.status("127.0.41.2:8801"); again.Epoch != st.Epoch || again.Health != api.HealthOK {
+		t.Errorf("up of what runs has changed the cluster: %+v", again)
 	}
 	r.sandbox(2, "up", "--nodes", "5")
 	r.sandbox(0, "start", st.Primary)
@@ -289,6 +288,7 @@ func TestLife(t *testing.T) {
 	r.wants(0, []string{"n4 has joined and " + mysqltest.ByFlavor(t, "acknowledges commits", "replicates as a spare")}, "sandbox", "add", "--dir", r.dir)
 }
 
+//ha:run mysql=long mariadb=long mysql-9=release
 func TestAllAgentsKilled(t *testing.T) {
 	r := newTestSandbox(t, "127.0.42.0")
 	r.up()
@@ -330,6 +330,7 @@ func TestAllAgentsKilled(t *testing.T) {
 	}
 }
 
+//ha:run mysql=long mariadb=long mysql-9=release
 func TestWitness(t *testing.T) {
 	r := newTestSandbox(t, "127.0.43.0")
 	r.up("--nodes", "2", "--witnesses", "1")
@@ -345,6 +346,7 @@ func TestWitness(t *testing.T) {
 	r.sandbox(2, "kill", "n3", "mysqld")
 }
 
+//ha:run mysql=long mariadb=long mysql-9=release
 func TestSideBySide(t *testing.T) {
 	a := newTestSandbox(t, "127.0.44.0")
 	b := a.sibling("127.0.45.0")

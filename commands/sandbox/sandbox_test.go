@@ -11,6 +11,8 @@ import (
 	"ha/internal/config"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 func TestPlan(t *testing.T) {
 	o := Options{Dir: "/tmp/x", Nodes: 2, Witnesses: 1, Base: "127.0.7.0", Port: 8801, MySQLPort: 3306}
 	s, err := plan(o)

@@ -229,8 +229,9 @@ func FindMysqld(path, binary string) (string, error) {
 		}
 		return "", coded.Failed("%s: there is no program %s", source[0], source[1]).WithHint("%s", hint)
 	}
-	bundled := filepath.Join(filepath.Dir(binary), ".deps", "mysql", "bin", "mysqld")
-	for _, program := range []string{"mysqld", bundled, "mariadbd", filepath.Join(filepath.Dir(binary), ".deps", "mariadb", "bin", "mariadbd")} {
+	deps := filepath.Join(filepath.Dir(binary), ".deps")
+	bundled := deps + "/mysql/bin/mysqld"
+	for _, program := range []string{"mysqld", bundled, deps + "/mysql-8.4/bin/mysqld", "mariadbd", deps + "/mariadb/bin/mariadbd"} {
 		if found, err := exec.LookPath(program); err == nil {
 			return filepath.Abs(found)
 		}

@@ -14,6 +14,8 @@ import (
 	"ha/mysqlctl/flavor"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 func TestDecide(t *testing.T) {
 	source := &mysqlctl.Source{Host: "db1", Port: 3306}
 	for _, c := range []struct {

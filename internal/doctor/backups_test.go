@@ -11,6 +11,8 @@ import (
 	"ha/internal/crypt"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release disk
+
 func TestBackupEncryption(t *testing.T) {
 	root, shared := t.TempDir(), t.TempDir()
 	if err := os.MkdirAll(filepath.Join(root, "proc/thread-self"), 0o750); err != nil {

@@ -149,7 +149,10 @@ func TestLeaderGone(t *testing.T) {
 			sum, most = sum+took, max(most, took)
 			g.start(old)
 		}
-		t.Logf("a new leader after %v on average, %v at most", sum/rounds, most)
+		// A follower notices within three heartbeat timeouts. A split vote adds an election, which must stay rare.
+		if usual := 3 * g.nodes["a"].cfg.Timing.Heartbeat; sum/rounds > usual {
+			t.Errorf("a new leader after %v on average, and %v at most; want %v on average", sum/rounds, most, usual)
+		}
 	})
 }
 

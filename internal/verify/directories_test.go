@@ -10,6 +10,7 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:run mariadb=ci mariadb-11.8=release
 func TestDirectoriesAreNotCompared(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("only MariaDB lists directories as schemas")

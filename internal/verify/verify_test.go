@@ -17,6 +17,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -237,6 +239,8 @@ func TestCompareGrowingTable(t *testing.T) {
 }
 
 // The current rows and the history of system-versioned tables, sequences, Aria tables and roles are compared.
+//
+//ha:run mariadb=ci mariadb-11.8=release
 func TestCompareHistoryAndSequences(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("only MariaDB has these kinds of tables")

@@ -55,6 +55,7 @@ func TestEveryBenchmarkIsListed(t *testing.T) {
 	}
 }
 
+//ha:run mysql=release alone -all
 func TestBenchmarksRun(t *testing.T) {
 	if !*runAll {
 		t.Skip("with -all")

@@ -13,6 +13,8 @@ import (
 	"ha/lab/load"
 )
 
+//ha:package mysql=release mariadb=release alone needs=container -server=$FLAVOR
+
 var nodes = []string{"db1", "db2", "db3"}
 
 // cluster is the guide's cluster, with writers that go through the router's published port.

@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+//ha:file mysql=release suite=pairs alone needs=container HA_PAIRS=1 -server=$FLAVOR
+
 // Backups and restores work in the guide's containers, where root has a password and there is no configuration file.
 func TestPairContainerBackups(t *testing.T) {
 	if os.Getenv("HA_PAIRS") == "" {

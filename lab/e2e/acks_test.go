@@ -14,6 +14,9 @@ import (
 )
 
 // Agents start and stop acknowledging as their disks or the policy require, even during a switchover.
+//
+//ha:run mysql=long mariadb=long
+//ha:run mysql=release HA_FAULTS=all
 func TestAckersChangeInSwitchovers(t *testing.T) {
 	needsTwoReplicas(t)
 	e := newE2E(t, "127.0.159.0")

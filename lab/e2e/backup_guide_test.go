@@ -32,6 +32,9 @@ const customer = "Wilhelmina Quackenbush-Oyelaran"
 
 // The settings and commands in the guides work as written, while clients write: encrypted, incremental backups to a bucket,
 // undoing a DELETE and a DROP TABLE, opening a backup without ha, and a restore after all hosts are lost.
+//
+//ha:run mysql=long suite=backup-guide
+//ha:run mariadb=long
 func TestBackupGuide(t *testing.T) {
 	for _, tool := range []string{"age", "zstd", "tar", "jq"} {
 		if _, err := exec.LookPath(tool); err != nil {

@@ -170,6 +170,9 @@ func (r running) end() int {
 }
 
 // An interrupted backup leaves nothing under a final name or on the donor, whichever process dies.
+//
+//ha:run mysql=long mariadb=long
+//ha:run mysql=release suite=copies-all HA_COPIES=all
 func TestBackupInterrupted(t *testing.T) {
 	e := newE2E(t, "127.0.101.0")
 	dir := filepath.Join(t.TempDir(), "backups")

@@ -22,6 +22,8 @@ import (
 	"ha/raftfsm"
 )
 
+//ha:package mysql=long mariadb=long
+
 // These tests run the release binary with three real MySQL servers and a writer for each. They
 // kill processes and then check every acknowledged row on every server.
 
@@ -235,6 +237,8 @@ func (e *e2e) takenOver(old string, since time.Time, bound time.Duration) load.A
 
 // Kills the primary's mysqld three times, with full recovery in between, and then its whole host,
 // which leaves no agent to see the exit.
+//
+//ha:run mysql=test mariadb=ci mysql-9=long mariadb-11.8=long
 func TestPrimaryKilled(t *testing.T) {
 	e := newE2E(t, "127.0.50.0")
 	for _, what := range []string{sandbox.KillMysqld, sandbox.KillMysqld, sandbox.KillMysqld, sandbox.KillHost} {

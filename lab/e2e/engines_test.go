@@ -73,6 +73,9 @@ func standIns(t *testing.T) (install func()) {
 
 // An external tool rebuilds a replica under load, even if its mysqld cannot start. The rebuild is
 // refused if the tool is missing or does not support this server.
+//
+//ha:run mysql=long mariadb=long alone
+//ha:run mysql=release suite=copies-all alone HA_COPIES=all
 func TestCopyByATool(t *testing.T) {
 	tool, other := "mariadb-backup", "xtrabackup"
 	var install func() // nil if the tool comes with the server

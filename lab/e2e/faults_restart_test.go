@@ -22,6 +22,8 @@ import (
 
 // An acker dies with acknowledged rows that it has not applied. It restarts, and the primary dies before
 // the acker could fetch them again.
+//
+//ha:run mysql=long mariadb=ci
 func TestAckersRestartWithUnappliedRows(t *testing.T) {
 	needsTwoReplicas(t)
 	e := newE2E(t, "127.0.221.0")

@@ -39,6 +39,8 @@ var faultSteps = []string{
 }
 
 // make suite NAME=faults runs every test in these files that uses a cluster.
+//
+//ha:run none=test
 func TestMakeFaultsPlaysThemAll(t *testing.T) {
 	makefile, err := os.ReadFile("../suites.mk")
 	if err != nil {
@@ -111,6 +113,9 @@ func (e *e2e) died(file string, bound time.Duration) string {
 
 // During a failover, a second agent crashes between two steps, with or without its mysqld. The
 // next coordinator finishes with one primary and no lost row. HA_FAULTS=all tries every step.
+//
+//ha:run mysql=long mariadb=long
+//ha:run mysql=release HA_FAULTS=all
 func TestDeathBetweenTwoSteps(t *testing.T) {
 	e, file := newFaulty(t, "127.0.55.0")
 	steps := faultSteps
@@ -363,6 +368,7 @@ var allDied int
 // startOrder returns a phase's order. Successive rounds cycle through all orders.
 func startOrder(phase, round int) []int { return startOrders[(phase+round)%len(startOrders)] }
 
+//ha:run none=test
 func TestStartOrdersDiffer(t *testing.T) {
 	for phase := range 6 {
 		seen := map[string]bool{}
@@ -377,6 +383,9 @@ func TestStartOrdersDiffer(t *testing.T) {
 
 // All hosts die in a phase of a failover and restart in some order, one of them late. Either the
 // new primary has every row, or the status names the host that the cluster waits for.
+//
+//ha:run mysql=long mariadb=long
+//ha:run mysql=release HA_FAULTS=all
 func TestAllDieAtEachPhase(t *testing.T) {
 	e, file := newFaulty(t, "127.0.57.0")
 	round := allDied
@@ -746,6 +755,9 @@ var replicasOnly = regexp.MustCompile("^an ack is dropped|^switchover while comm
 
 // TestFaults injects faults under load: a sample, all of them (HA_FAULTS=all), or those whose
 // names match HA_FAULT_ONLY.
+//
+//ha:run mysql=long mariadb=long
+//ha:run mysql=release HA_FAULTS=all
 func TestFaults(t *testing.T) {
 	e := newE2E(t, "127.0.59.0")
 	choice := os.Getenv("HA_FAULT_ONLY")

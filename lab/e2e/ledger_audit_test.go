@@ -96,6 +96,7 @@ func (a ledgerAnswers) agreesWith(c relay.Commits) error {
 	return nil
 }
 
+//ha:run none=test
 func TestAuditOfLedger(t *testing.T) {
 	deadlock := &mysql.MySQLError{Number: 1213}
 	for _, c := range []struct {

@@ -36,6 +36,8 @@ var (
 
 // The router's answer to a commit is true, whenever the primary dies: a transaction that got OK is on every server exactly
 // once, and one that got error 1213 is on none.
+//
+//ha:run mysql=ci mariadb=long mariadb-11.8=long
 func TestLedger(t *testing.T) {
 	version := mysqltest.Version(t, mysqltest.Mysqld(t))
 	e := unloaded(t, up(t, "", "127.0.251.0"))

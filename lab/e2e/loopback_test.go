@@ -7,9 +7,11 @@ import (
 	"testing"
 )
 
-// scripts/test.sh runs the tests of different files at the same time.
+// scripts/test.sh runs the clusters of different files at the same time.
+//
+//ha:run none=test
 func TestFilesShareNoAddresses(t *testing.T) {
-	files, err := filepath.Glob("*_test.go")
+	files, err := filepath.Glob("../*/*_test.go")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no test files: %v", err)
 	}

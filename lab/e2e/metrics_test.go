@@ -123,6 +123,8 @@ var notInSandbox = map[string]string{
 
 // A real Prometheus sees a failover: the new primary, the length of the outage, and an
 // alert. It gets each metric of docs/reference/metrics.md, and every scrape is fast.
+//
+//ha:run mysql=long mariadb=long alone
 func TestMetrics(t *testing.T) {
 	const network = "127.0.125"
 	e := newE2E(t, network+".0")

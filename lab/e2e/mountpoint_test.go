@@ -84,6 +84,8 @@ func (c copies) forgetAgent(node string) {
 
 // On a node whose data directory is a mount point a rebuild, the return of an old primary
 // that has to be copied, a backup and a restore work as on others.
+//
+//ha:run mysql=long mariadb=long alone
 func TestMountPoint(t *testing.T) {
 	probe := t.TempDir()
 	if err := unix.Mount(probe, probe, "", unix.MS_BIND, ""); err != nil {

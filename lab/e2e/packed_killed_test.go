@@ -24,6 +24,9 @@ import (
 
 // Whichever process is killed at whichever step of a backup, an upload, a deletion or a restore, every
 // encrypted backup that is listed as whole can be restored. Damage is named, and leaves nothing half restored.
+//
+//ha:run mysql=long suite=backup-guide
+//ha:run mariadb=long
 func TestPackedBackupKilled(t *testing.T) {
 	e := newE2E(t, "127.0.248.0")
 	direct := s3test.Start(t, "127.0.246.2")

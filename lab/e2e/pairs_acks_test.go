@@ -15,6 +15,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:file mysql=release suite=pairs HA_PAIRS=1
+
 // n1 and n2 have the data, and the witness n3 keeps the log.
 func TestPairWitness(t *testing.T) {
 	pairs(t)

@@ -10,6 +10,8 @@ import (
 	"ha/raftfsm"
 )
 
+//ha:file mysql=release suite=pairs HA_PAIRS=1
+
 // Encrypted incremental backups and an encrypted archive meet changes of the cluster.
 func TestPairBackups(t *testing.T) {
 	pairs(t)

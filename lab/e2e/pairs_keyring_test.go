@@ -14,6 +14,8 @@ import (
 	"ha/raftfsm"
 )
 
+//ha:file mysql=release suite=pairs HA_PAIRS=1
+
 const rotateMasterKey = "ALTER INSTANCE ROTATE INNODB MASTER KEY"
 
 // useKeyrings gives each server a keyring of its own, and encrypts the binary logs and the load's table. The

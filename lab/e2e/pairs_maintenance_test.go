@@ -11,6 +11,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:file mysql=release suite=pairs HA_PAIRS=1
+
 func TestPairMaintenance(t *testing.T) {
 	pairs(t)
 	e := newControlCluster(t, "", sandbox.Options{Base: "127.0.150.0", Witnesses: -1})

@@ -12,6 +12,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:file mysql=release suite=pairs HA_PAIRS=1
+
 func TestPairClusterSettings(t *testing.T) {
 	pairs(t)
 	m := newManaged(t, "127.0.214.0", 3)

@@ -17,6 +17,8 @@ import (
 	"ha/raftfsm"
 )
 
+//ha:file mysql=release suite=pairs HA_PAIRS=1
+
 // The last release creates a cluster of n1, n2 and the witness n3. Each pair upgrades or downgrades some agents.
 func TestPairReleases(t *testing.T) {
 	pairs(t)

@@ -13,6 +13,8 @@ import (
 	"ha/internal/coded"
 )
 
+//ha:file mysql=release suite=pairs HA_PAIRS=1
+
 func TestPairTableRestore(t *testing.T) {
 	pairs(t)
 	a := newArchiving(t, "", sandbox.Options{Base: "127.0.176.0"})

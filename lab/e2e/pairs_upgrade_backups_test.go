@@ -15,6 +15,8 @@ import (
 	"ha/raftfsm"
 )
 
+//ha:file mysql=release suite=pairs HA_PAIRS=1
+
 func TestPairUpgradeFromFirstReleaseKeepsBackups(t *testing.T) {
 	pairs(t)
 	upgradeWithBackups(t, firstRelease, "127.0.170.0")

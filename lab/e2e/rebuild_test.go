@@ -169,6 +169,9 @@ func processes(word string) map[int]string {
 }
 
 // Rebuilds a healthy replica and one whose mysqld cannot start, and checks the refusals.
+//
+//ha:run mysql=long suite=copies-all
+//ha:run mariadb=long
 func TestCopy(t *testing.T) {
 	c := newCopies(t, "127.0.110.0")
 	st := c.healthy()
@@ -327,6 +330,8 @@ var copyFaults = []copyFault{
 	}, true, 10},
 }
 
+//ha:run mysql=long mariadb=long
+//ha:run mysql=release suite=copies-all HA_COPIES=all
 func TestCopyFaults(t *testing.T) {
 	c := newCopies(t, "127.0.111.0")
 	faults := copyFaults
@@ -377,6 +382,8 @@ func (c copies) fault(f copyFault, percent int64, engine string) {
 
 // Of two rebuilds that want the same donor, the second finds it busy and picks another if allowed.
 // With five nodes, two of the four ackers can be spared.
+//
+//ha:run mysql=release suite=copies-all HA_COPIES=all
 func TestCopyTwoAskForOneDonor(t *testing.T) {
 	if os.Getenv("HA_COPIES") != "all" {
 		t.Skip("part of make suite NAME=copies-all")

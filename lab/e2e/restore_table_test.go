@@ -17,6 +17,9 @@ import (
 
 // A DELETE and a DROP TABLE are undone from a replica's host while clients write. A restore that is killed,
 // and one that loses its primary, leave no table under the final name.
+//
+//ha:run mysql=long suite=copies-all
+//ha:run mariadb=long
 func TestRestoreTable(t *testing.T) {
 	e := newE2E(t, "127.0.213.0")
 	e.healthy()

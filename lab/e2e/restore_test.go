@@ -75,6 +75,9 @@ func (e *e2e) nothingLeft(node string) {
 
 // A backup that was taken under load, and the primary's binary logs, become a cluster
 // again, as it was before a DROP TABLE: every acknowledged row is there, on every node.
+//
+//ha:run mysql=ci suite=copies-all
+//ha:run mariadb=ci mysql-9=long mariadb-11.8=long
 func TestRestore(t *testing.T) {
 	e := newE2E(t, "127.0.102.0")
 	st := e.healthy()
@@ -206,6 +209,8 @@ func flip(t *testing.T, name string) {
 }
 
 // A node that lost its data rejoins its cluster from a backup, without a clone.
+//
+//ha:run mysql=release suite=copies-all HA_COPIES=all
 func TestRestoreMember(t *testing.T) {
 	if os.Getenv("HA_COPIES") != "all" {
 		t.Skip("HA_COPIES=all (make copies-all) asks for it")

@@ -184,6 +184,8 @@ func (e rollingCluster) everywhere(condition string) {
 	}
 }
 
+//ha:run mysql=ci suite=rolling alone HA_ROLLING=1
+//ha:run mariadb=long alone HA_ROLLING=1
 func TestRollingBufferPool(t *testing.T) {
 	e := newRolling(t, "127.40.1.0")
 	primary, restarted := e.healthy().Primary, e.expectRestarts()
@@ -219,6 +221,8 @@ func TestRollingBufferPool(t *testing.T) {
 }
 
 // The installation is replaced under the running servers, as a package upgrade does.
+//
+//ha:run mysql=release suite=rolling alone HA_ROLLING=1
 func TestRollingUpgrade(t *testing.T) {
 	needsRolling(t)
 	link := filepath.Join(t.TempDir(), "mysql")
@@ -245,6 +249,8 @@ func TestRollingUpgrade(t *testing.T) {
 }
 
 // The only acker is restarted too, so the spare in the primary's zone has to replace it.
+//
+//ha:run mysql=release suite=rolling alone HA_ROLLING=1
 func TestRollingWithSpare(t *testing.T) {
 	e := newRolling(t, "127.40.3.0", "a", "a", "b")
 	e.eventually(time.Minute, "one acker", func() (bool, string) { st := e.status(); return len(st.AckSet) == 1, fmt.Sprint(st.AckSet) })
@@ -252,6 +258,7 @@ func TestRollingWithSpare(t *testing.T) {
 	e.check()
 }
 
+//ha:run mysql=release suite=rolling alone HA_ROLLING=1
 func TestRollingInterrupted(t *testing.T) {
 	e := newRolling(t, "127.40.4.0")
 

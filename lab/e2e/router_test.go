@@ -18,6 +18,8 @@ import (
 
 // Sessions behind a router survive switchovers without an error, unless a job keeps its named lock for too long. After a
 // crash, an idle session goes on, and one in a transaction gets error 1213.
+//
+//ha:run mysql=ci mariadb=long alone
 func TestRouter(t *testing.T) {
 	e := newE2E(t, "127.0.227.0")
 	r := e.router(1)

@@ -63,6 +63,7 @@ func (u unit) duration(t *testing.T, key string) time.Duration {
 	return d
 }
 
+//ha:run none=test
 func TestUnits(t *testing.T) {
 	agent, down := readUnit(t, "ha.service"), readUnit(t, "ha-step-down.service")
 	for _, want := range []struct {

@@ -52,6 +52,8 @@ type soak struct {
 
 // Months of operations are compressed into an hour. No process or directory may keep growing, no
 // session behind a router gets an error, and no acknowledged row is lost.
+//
+//ha:run mysql=release mariadb=release alone -soak=10m
 func TestSoak(t *testing.T) {
 	if *soakFor == 0 {
 		t.Skip("run make suite NAME=soak")

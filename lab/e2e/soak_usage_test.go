@@ -67,6 +67,7 @@ func (u usage) String() string {
 	return b.String()
 }
 
+//ha:run none=test
 func TestUsageFindsOnlyLeaks(t *testing.T) {
 	u := usage{}
 	for i := range 600 {

@@ -112,6 +112,8 @@ func TestSwitchoverBlocked(t *testing.T) {
 }
 
 // A script can switch back at once, even before the former primary's applier runs.
+//
+//ha:run mysql=long mariadb=ci
 func TestThereAndBack(t *testing.T) {
 	e := newE2E(t, "127.0.201.0")
 	first := e.healthy().Primary
@@ -129,6 +131,9 @@ func TestThereAndBack(t *testing.T) {
 }
 
 // If an agent crashes between two steps, the switchover completes or aborts, and no row is lost.
+//
+//ha:run mysql=long mariadb=long
+//ha:run mysql=release HA_FAULTS=all
 func TestDeathInASwitchover(t *testing.T) {
 	e, file := newFaulty(t, "127.0.238.0")
 	steps := []string{"committed request", "stored ready", "done follow", "committed revoke", "stored seal", "done seal", "answered seal",

@@ -31,6 +31,7 @@ func TestUpgradeFromSecondRelease(t *testing.T) { testUpgrade(t, secondRelease) 
 
 func TestUpgradeFromThirdRelease(t *testing.T) { testUpgrade(t, thirdRelease) }
 
+//ha:run mysql=ci mariadb=long alone
 func TestUpgradeFromLastRelease(t *testing.T) { testUpgrade(t, lastRelease) }
 
 // testUpgrade upgrades a cluster agent by agent under load, rolls back halfway, and upgrades in the

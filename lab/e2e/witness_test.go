@@ -44,6 +44,8 @@ func TestWitnessedHostsKilled(t *testing.T) {
 
 // One server is down while acknowledged writes continue. Then the primary's host dies, and the other
 // server returns and gets the missing transactions from the witness.
+//
+//ha:run mysql=ci mariadb=long
 func TestWitnessHasTheLastRows(t *testing.T) {
 	e := newWitnessed(t, "127.0.146.0")
 	before := e.healthy()

@@ -20,6 +20,9 @@ import (
 	"ha/lab/stage"
 )
 
+//ha:package mysql=release alone needs=debian -root=$DEPS/debian/root
+//ha:package mariadb=release alone needs=debian,mariadb -root=$DEPS/debian-mariadb/root
+
 // The hosts are namespaces with a root directory each, made by debootstrap, and addresses of
 // their own. There is no systemd: the stand-in of package hosts takes its place.
 

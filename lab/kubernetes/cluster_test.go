@@ -102,6 +102,8 @@ func (s shell) startBucket() s3.Config {
 }
 
 // TestUp keeps Kubernetes running until an interrupt or SIGTERM.
+//
+//ha:run none=manual
 func TestUp(t *testing.T) {
 	if *up == "" {
 		t.Skip("needs -up")

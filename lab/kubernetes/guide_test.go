@@ -10,6 +10,8 @@ import (
 )
 
 // TestGuide runs each step on a healthy release with three servers, so -run can select any of them.
+//
+//ha:run mysql=release mariadb=release alone needs=kubernetes -server=$FLAVOR
 func TestGuide(t *testing.T) {
 	r := newRelease(newShell(t, "guide"))
 	r.loadImage(*server, "1")

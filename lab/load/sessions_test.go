@@ -13,6 +13,8 @@ import (
 )
 
 // The check accepts what the writers wrote directly, and notices each mistake that a proxy could make.
+//
+//ha:run mysql=long mariadb=long
 func TestSessionsCheck(t *testing.T) {
 	node := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	node.Exec("CREATE DATABASE sessions")

@@ -115,6 +115,7 @@ func (f *fleet) serversHave(want, variable string) {
 	}
 }
 
+//ha:run none=test
 func TestAnsibleLint(t *testing.T) {
 	if _, err := exec.LookPath("ansible-lint"); err != nil {
 		t.Skip("needs ansible-lint: make deps-tests")
@@ -128,6 +129,7 @@ func TestAnsibleLint(t *testing.T) {
 	}
 }
 
+//ha:run mariadb=release alone needs=ansible,mariadb -ansible -server-root=$DEPS/ansible-mariadb/root
 func TestAnsible(t *testing.T) {
 	t.Run("guards", testAnsibleGuards)
 	t.Run("guide", testAnsibleGuide)

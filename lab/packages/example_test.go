@@ -12,6 +12,8 @@ import (
 )
 
 // The example is a configuration as shipped, and with all that is commented out in it.
+//
+//ha:run none=test
 func TestExample(t *testing.T) {
 	text, err := os.ReadFile("../../deploy/packages/ha.toml.example")
 	must(t, err)
@@ -27,6 +29,8 @@ func TestExample(t *testing.T) {
 }
 
 // dpkg takes a later release for a newer version, and what was built between two for one between them.
+//
+//ha:run none=test
 func TestVersions(t *testing.T) {
 	dpkg, err := exec.LookPath("dpkg")
 	if err != nil {

@@ -17,6 +17,9 @@ import (
 	"ha/lab/hosts/hoststest"
 )
 
+//ha:package mysql=release alone needs=systemd -server-root=$DEPS/systemd/root
+//ha:package mariadb=release alone needs=systemd,mariadb -server-root=$DEPS/systemd-mariadb/root
+
 var (
 	root  = flag.String("root", "", "a root `directory` with systemd and the shells, as root.sh makes it")
 	built = flag.String("built", "", "a `directory` with packages in 0.0.1 and 0.0.2 (default: they are built)")
@@ -48,6 +51,8 @@ func build(t *testing.T, dir, version string) string {
 }
 
 // The same tree gives the same files, wherever it lies and whatever the umask is.
+//
+//ha:run mysql-9=release alone needs=packages -root=$DEPS/packages/root
 func TestReproducible(t *testing.T) {
 	if *root == "" {
 		t.Skip("builds everything twice: make suite NAME=packages-test")
@@ -179,6 +184,7 @@ func step(t *testing.T, name string, do func()) {
 	do()
 }
 
+//ha:run mysql-9=release alone needs=packages -root=$DEPS/packages/root
 func TestPackages(t *testing.T) {
 	mysqld(t)
 	one, two := *built+"/0.0.1", *built+"/0.0.2"
@@ -289,6 +295,8 @@ func TestPackages(t *testing.T) {
 }
 
 // Removing the package also stops an agent that is still waiting for its cluster.
+//
+//ha:run mysql-9=release alone needs=packages -root=$DEPS/packages/root
 func TestRemoveWhileJoining(t *testing.T) {
 	mysqld(t)
 	packages := *built + "/0.0.1"

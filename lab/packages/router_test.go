@@ -8,6 +8,8 @@ import (
 )
 
 // The router works under the restrictions of its unit, and the package never interrupts it.
+//
+//ha:run mysql-9=release alone needs=packages -root=$DEPS/packages/root
 func TestRouterUnit(t *testing.T) {
 	mysqld(t)
 	packages := *built + "/0.0.1"

@@ -16,6 +16,9 @@ import (
 )
 
 // After each loss of all hosts, one restore brings back the rows, the settings, the running router and the backups.
+//
+//ha:run mysql=long suite=disasters
+//ha:run mariadb=long
 func TestAllHostsLostTwice(t *testing.T) {
 	s := newSite(t, "127.0.180")
 	c := s.bootstrap(mainPlace, s.binary)

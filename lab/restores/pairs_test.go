@@ -14,6 +14,9 @@ import (
 
 // A cluster with cluster-wide options and a new secret is lost. Its replacement has the tables that those options
 // shaped, and can undo a mistake of the lost cluster.
+//
+//ha:run mysql=release suite=disasters,pairs -all
+//ha:run mariadb=release -all
 func TestPairReplacement(t *testing.T) {
 	long(t)
 	s := newSite(t, "127.0.189")

@@ -42,6 +42,8 @@ type game struct {
 
 // After each random event, the present becomes restorable again, and listed moments restore to the model's rows.
 // The seed decides the order of the events. The objects and moments that they pick also depend on timing.
+//
+//ha:run mysql=release mariadb=release -play=10m
 func TestRandomHistories(t *testing.T) {
 	if *play == 0 {
 		t.Skip("make suite NAME=restores runs it")

@@ -116,6 +116,8 @@ func textOf(e ast.Expr, info *types.Info) string {
 
 // No query of ours crashes a server while replication starts and stops. MALLOC_PERTURB_ makes
 // glibc overwrite freed memory, so that a use after free shows at once.
+//
+//ha:run mysql=long
 func TestQueriesWhileReplicationRestarts(t *testing.T) {
 	for _, series := range []string{"8.0", "8.4", "default"} {
 		t.Run(series, func(t *testing.T) {

@@ -13,6 +13,8 @@ import (
 )
 
 // Backups, an archive, maintenance, a router and the loss of a host meet a cluster that follows an external source.
+//
+//ha:run mysql=release suite=pairs HA_PAIRS=1
 func TestPairTakeover(t *testing.T) {
 	if os.Getenv("HA_PAIRS") == "" {
 		t.Skip("run make suite NAME=pairs")

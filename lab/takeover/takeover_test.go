@@ -189,6 +189,7 @@ func (l *lab) servers() {
 	}
 }
 
+//ha:run mysql=long mariadb=ci mysql-8.0=long mysql-9=release
 func TestTakeover(t *testing.T) {
 	l := newLab(t)
 	l.servers()

@@ -155,6 +155,7 @@ func newReader(t *testing.T, mysqld string, agents int) *reader {
 	return r
 }
 
+//ha:run mysql-9=long alone
 func TestTutorial(t *testing.T) {
 	if testing.Short() || os.Getenv("HA_MYSQLD") == "" {
 		t.Skip("needs a mysqld: set HA_MYSQLD (make sets it), and no -short")

@@ -15,6 +15,8 @@ import (
 // while a client writes through the virtual IP. It needs HA_XENON, a directory with the programs
 // xenon and xenoncli (make build in a clone of radondb/xenon), and MySQL 8.0, the newest that Xenon
 // knows (make deps-mysql MYSQL=8.0).
+//
+//ha:run mysql-8.0=manual
 func TestLeaveXenon(t *testing.T) {
 	xenon, mysqld := os.Getenv("HA_XENON"), filepath.Join(os.Getenv("HA_DEPS_DIR"), "mysql-8.0/bin/mysqld")
 	if testing.Short() || xenon == "" {

@@ -12,6 +12,9 @@ import (
 	"ha/internal/polltest"
 )
 
+//ha:package mysql=release alone needs=systemd -root=$DEPS/systemd/root
+//ha:package mariadb=release alone needs=systemd,mariadb -root=$DEPS/systemd-mariadb/root
+
 const schema = `CREATE DATABASE shop; CREATE TABLE shop.t (id INT PRIMARY KEY);
 	CREATE TABLE shop.tick (id INT AUTO_INCREMENT PRIMARY KEY, server BIGINT);
 	CREATE EVENT shop.tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO shop.tick (server) VALUES (@@server_id);

@@ -82,6 +82,8 @@ func untilInterrupted(t *testing.T) context.Context {
 }
 
 // MariaDB knows every option that the table gives to it.
+//
+//ha:run mariadb=release -all
 func TestServerKnowsTheSettings(t *testing.T) {
 	if !*all || !mysqltest.OnMariaDB(t) {
 		t.Skip("with -all, on MariaDB: MySQL's --help does not check options")
@@ -102,6 +104,8 @@ func TestServerKnowsTheSettings(t *testing.T) {
 var badOption = regexp.MustCompile(`(?im)^.*\[ERROR\].*(unknown (variable|option)|error while setting value|can't open shared library).*$`)
 
 // Every setting goes through all journeys, and nothing is lost.
+//
+//ha:run mysql=release mariadb=release alone -sample
 func TestWorlds(t *testing.T) {
 	if !*all && !*sample {
 		t.Skip("-all is all settings, -sample one world (make worlds)")
@@ -128,6 +132,8 @@ var gone = []struct{ file, guard, without, setting string }{
 }
 
 // The worlds detect it when one of the guards is removed from ha.
+//
+//ha:run mysql=release alone -all
 func TestGuardGone(t *testing.T) {
 	if !*all {
 		t.Skip("with -all")

@@ -7,6 +7,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 // Otherwise the time of a comparison grows with the number of schemas times the number of all tables.
 func TestDefinitionsOpenNoTablesOfOtherSchemas(t *testing.T) {
 	p := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)

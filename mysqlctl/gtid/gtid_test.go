@@ -9,6 +9,8 @@ import (
 	"time"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 const (
 	u1 = "11111111-1111-1111-1111-111111111111"
 	u2 = "22222222-2222-2222-2222-222222222222"

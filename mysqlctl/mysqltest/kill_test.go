@@ -7,6 +7,8 @@ import (
 	"ha/internal/polltest"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 func TestKillSessionsSkipsEndedSession(t *testing.T) {
 	n := Start(t, 1)[0]
 	ctx := Ctx(t, time.Minute)

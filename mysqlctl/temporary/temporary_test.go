@@ -11,6 +11,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 func TestSocketFitsItsAddress(t *testing.T) {
 	for live, want := range map[string]string{"/run/sock": "/run/sock.trial", "/run/" + strings.Repeat("s", 97): "/run/.ha.trial"} {
 		if got := Socket(live, ".trial"); got != want {

@@ -82,6 +82,8 @@ func TestStoredLogs(t *testing.T) {
 }
 
 // TestRecordLevel writes a log for TestStoredLogs.
+//
+//ha:run none=manual
 func TestRecordLevel(t *testing.T) {
 	if *recordLevel == "" {
 		t.Skip("needs -record.level=FILE")

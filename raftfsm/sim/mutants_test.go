@@ -262,6 +262,8 @@ var (
 
 // TestMutants disables each rule in turn and checks that the simulator notices. The source files stay
 // unchanged: the compiler gets patched copies.
+//
+//ha:run none=release idle -mutants=20000
 func TestMutants(t *testing.T) {
 	if *runMutants == 0 {
 		t.Skip("-mutants=SEEDS runs it")

@@ -17,6 +17,8 @@ import (
 	"time"
 )
 
+//ha:package none=test idle
+
 var (
 	simSeed    = flag.Uint64("sim.seed", 0, "play this one seed")
 	simRuns    = flag.Int("sim.runs", 0, "number of seeds")
@@ -62,6 +64,9 @@ func allocated() uint64 {
 
 // TestSim plays random seeds. Each injects faults with the checks at every step and then heals them, after
 // which the cluster must become healthy and then idle.
+//
+//ha:run none=test idle
+//ha:run none=release idle -sim.from=1001 -sim.runs=99000
 func TestSim(t *testing.T) {
 	if *simReplay != "" {
 		replay(t, *simReplay)
@@ -72,8 +77,13 @@ func TestSim(t *testing.T) {
 	}
 	from, runs := *simFrom, *simRuns
 	if runs == 0 {
-		if runs = 1000; raceEnabled {
+		switch {
+		case raceEnabled:
 			runs = 60
+		case testing.Short():
+			runs = 100
+		default:
+			runs = 1000
 		}
 	}
 	if *simSeed != 0 {

@@ -15,6 +15,8 @@ import (
 	"ha/router/proxy"
 )
 
+//ha:package mysql=test mariadb=ci mysql-8.0=long mysql-9=long mariadb-11.8=long
+
 func testPackets(t *testing.T, servers pair) {
 	r := startRouter(t, servers)
 	db, err := sql.Open("mysql", fmt.Sprintf("u:%s@tcp(%s)/a", password, r.write))

@@ -52,6 +52,8 @@ func testLocks(t *testing.T, servers pair) {
 }
 
 // MariaDB answers OK to a commit whose wait for an acknowledgement is ended by a plain KILL QUERY.
+//
+//ha:run mariadb=ci mariadb-11.8=long
 func TestKillQueryConfirmsNoCommit(t *testing.T) {
 	if !mysqltest.OnMariaDB(t) {
 		t.Skip("only MariaDB has KILL SOFT")

@@ -8,6 +8,8 @@ import (
 	"ha/router/protocol"
 )
 
+//ha:package mysql=test mariadb=ci mysql-9=release mariadb-11.8=release
+
 func TestStatementsOfALostTransaction(t *testing.T) {
 	for want, statements := range map[[2]bool][]string{ // before and after the first error
 		{true, true}:   {"DELETE FROM t", "COMMIT", "SAVEPOINT s", "ROLLBACK TO s", "SELECT writer()", "CALL pure()", "DELETE FROM t; ROLLBACK"},

@@ -1,169 +1,222 @@
+// This file runs the selected tests in processes, several at a time.
+
 package main
 
 import (
-	"bufio"
+	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+	"sync"
+	"syscall"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
-// job is one line of the input:
-//
-//	[VARIABLE=VALUE...] PACKAGE [each] [TEST...] [!TEST...] [-FLAG...]
-//
-// A TEST is a regular expression for whole names. Without one, all tests run, except those after an exclamation
-// mark. With the word each, every test gets a process of its own. Flags go to the test binary.
-type job struct {
-	env, only, skip, flags []string
-	pkg                    string
-	each                   bool
+// phase is a kind of test that does not run beside the other kinds.
+type phase int
+
+const (
+	phaseUnit phase = iota
+	phaseRace
+	phaseServers
+	phaseClusters
+	phaseAlone
+	phaseIdle
+)
+
+// processes is how many run at a time in each phase. Tests mostly wait, for timers or for their servers.
+var processes = []int{phaseUnit: 4, phaseRace: 3, phaseServers: 5, phaseClusters: 2, phaseAlone: 1, phaseIdle: 2}
+
+func (r run) phase() phase {
+	switch {
+	case r.idle:
+		return phaseIdle
+	case r.alone:
+		return phaseAlone
+	case r.race:
+		return phaseRace
+	case r.server == noServer:
+		return phaseUnit
+	case r.inLab():
+		return phaseClusters
+	}
+	return phaseServers
 }
 
-func readJobs(in io.Reader) (jobs []job, err error) {
-	lines := bufio.NewScanner(in)
-	for lines.Scan() {
-		var j job
-		for word := range strings.FieldsSeq(lines.Text()) {
-			switch {
-			case j.pkg == "" && strings.Contains(word, "="):
-				j.env = append(j.env, word)
-			case j.pkg == "":
-				j.pkg = word
-			case word == "each":
-				j.each = true
-			case word[0] == '!':
-				j.skip = append(j.skip, word[1:])
-			case word[0] == '-':
-				j.flags = append(j.flags, word)
-			default:
-				j.only = append(j.only, word)
-			}
+// job is the runs of one process. They differ only in their test.
+type job []run
+
+// groupBy groups elements with equal keys, and keeps their order.
+func groupBy[T any](all []T, key func(T) string) (groups [][]T) {
+	index := map[string]int{}
+	for _, element := range all {
+		k := key(element)
+		if _, known := index[k]; !known {
+			index[k], groups = len(groups), append(groups, nil)
 		}
-		if j.pkg != "" {
-			jobs = append(jobs, j)
+		groups[index[k]] = append(groups[index[k]], element)
+	}
+	return groups
+}
+
+// jobKey gives each test that starts servers, or takes long, a process of its own.
+func jobKey(r run) string {
+	if r.phase() == phaseUnit || r.phase() == phaseRace {
+		return r.pkg + " " + r.variant()
+	}
+	return r.key()
+}
+
+// queueKey is equal for the jobs that must not overlap: the clusters of one file may use the same addresses.
+func queueKey(j []run) string {
+	if j[0].phase() == phaseClusters {
+		return j[0].pkg + " " + j[0].file
+	}
+	return jobKey(j[0])
+}
+
+// runner runs jobs, and reports their results.
+type runner struct {
+	selection
+	binaries  map[binaryKey]string
+	test2json string
+	out       io.Writer
+	// report gets the results of each process that was not interrupted, and the files that it has read.
+	report func(j job, results []result, reads []string) error
+
+	mu        sync.Mutex
+	installed map[string]error // by the arguments of deps.sh
+}
+
+// runAll stops early, and without an error, when ctx ends.
+func (x *runner) runAll(ctx context.Context, runs []run) error {
+	runs = slices.Clone(runs)
+	slices.SortStableFunc(runs, func(a, b run) int { return cmp.Or(cmp.Compare(a.phase(), b.phase()), cmp.Compare(b.tier, a.tier)) })
+	for _, ofPhase := range groupBy(runs, func(r run) string { return fmt.Sprint(r.phase()) }) {
+		var group errgroup.Group
+		group.SetLimit(processes[ofPhase[0].phase()])
+		for _, queue := range groupBy(groupBy(ofPhase, jobKey), queueKey) {
+			group.Go(func() error {
+				for _, j := range queue {
+					if err := x.runJob(ctx, j); err != nil && ctx.Err() == nil {
+						return err
+					}
+				}
+				return nil
+			})
+		}
+		if err := group.Wait(); err != nil {
+			return err
 		}
 	}
-	return jobs, lines.Err()
+	return nil
 }
 
-// String names the package, and the server if the job chooses one.
-func (j job) String() string {
-	for _, v := range j.env {
-		if mysqld, ok := strings.CutPrefix(v, "HA_MYSQLD="); ok {
-			return j.pkg + "@" + filepath.Base(filepath.Dir(filepath.Dir(mysqld)))
+func (x *runner) runJob(ctx context.Context, j job) error {
+	var o outcome
+	if lack := x.lack(ctx, j[0]); lack != nil {
+		for _, r := range j {
+			o.results = append(o.results, r.result(skipped, notInstalled+lack.Error()))
+		}
+	} else if err := x.execute(ctx, j, &o); err != nil {
+		return err
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	o.print(x.out, j)
+	return x.report(j, o.results, o.reads)
+}
+
+// notInstalled begins the reason for a run that could not be tried.
+const notInstalled = "NOT INSTALLED: "
+
+// lack installs what a run needs, and returns what is still missing.
+func (x *runner) lack(ctx context.Context, r run) error {
+	if program := x.program(r.server); program != "" {
+		if _, err := os.Stat(program); err != nil {
+			return errors.New("the server " + r.server)
 		}
 	}
-	return j.pkg
+	if len(r.needs) == 0 {
+		return nil
+	}
+	args := r.expand(r.needs)
+	command := strings.Join(args, " ")
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if _, tried := x.installed[command]; !tried {
+		_, x.installed[command] = output(ctx, "scripts/deps.sh", args...)
+	}
+	return x.installed[command]
 }
 
-func anyOf(patterns []string) string { return "^(" + strings.Join(patterns, "|") + ")$" }
+// expand replaces $DEPS, and $FLAVOR with mysql or mariadb.
+func (r run) expand(words []string) (expanded []string) {
+	flavor, _, _ := strings.Cut(r.server, "-")
+	replacer := strings.NewReplacer("$DEPS", depsDir(), "$FLAVOR", flavor)
+	for _, word := range words {
+		expanded = append(expanded, replacer.Replace(word))
+	}
+	return expanded
+}
 
-func (j job) command(ctx context.Context, binary string, flags ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, binary, flags...)
-	cmd.Dir = j.pkg
-	cmd.Env = append(cmd.Environ(), j.env...)
+// timeouts limit one process in each tier.
+var timeouts = []string{tierTest: "40m", tierCI: "40m", tierLong: "40m", tierRelease: "4h", tierManual: "4h"}
+
+func (x *runner) command(ctx context.Context, j job, readLog string) *exec.Cmd {
+	r := j[0]
+	var names []string
+	for _, each := range j {
+		names = append(names, each.test)
+	}
+	args := []string{"-test.v=test2json", "-test.paniconexit0", "-test.timeout=" + timeouts[r.tier],
+		"-test.testlogfile=" + readLog, "-test.run=^(" + strings.Join(names, "|") + ")$"}
+	cmd := exec.CommandContext(ctx, x.binaries[binaryKey{r.pkg, r.race}], append(args, r.expand(r.flags)...)...)
+	cmd.Dir = r.pkg
+	cmd.Env = append(cmd.Environ(), "HA_MYSQLD="+x.program(r.server))
+	if memory := os.Getenv("HA_TEST_MEMORY"); memory != "" && r.phase() == phaseServers && !r.disk {
+		cmd.Env = append(cmd.Env, "TMPDIR="+memory)
+	}
+	cmd.Env = append(cmd.Env, r.expand(r.env)...)
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.WaitDelay = 10 * time.Second // also for a process that a test has left behind with its output open
 	return cmd
 }
 
-// parts returns a job for each process that j needs. It is an error if a pattern of j selects no test, because a
-// renamed test would otherwise drop out of its suite unnoticed.
-func (j job) parts(ctx context.Context, binary string) ([]job, error) {
-	if !j.each && len(j.only) == 0 {
-		return []job{j}, nil
-	}
-	list := j.command(ctx, binary, "-test.list=^(Test|Fuzz|Example)")
-	list.Stderr = os.Stderr
-	out, err := list.Output()
+// execute runs the process of a job, and converts its output as go test -json does.
+func (x *runner) execute(ctx context.Context, j job, o *outcome) error {
+	dir, err := os.MkdirTemp("", "runtests")
 	if err != nil {
-		return nil, fmt.Errorf("list the tests of %s: %w", j.pkg, err)
+		return err
 	}
-	names := strings.Fields(string(out))
-	for _, pattern := range j.only {
-		if !slices.ContainsFunc(names, func(name string) bool { return matches(name, pattern) }) {
-			return nil, fmt.Errorf("package %s has no test %s", j.pkg, pattern)
-		}
+	defer os.RemoveAll(dir)
+	readLog := filepath.Join(dir, "reads")
+	cmd, began := x.command(ctx, j, readLog), time.Now()
+	text, failure := cmd.CombinedOutput()
+	if cmd.ProcessState == nil {
+		return failure
 	}
-	if !j.each {
-		return []job{j}, nil
-	}
-	var parts []job
-	for _, name := range names {
-		if (len(j.only) == 0 || matches(name, j.only...)) && !matches(name, j.skip...) {
-			part := j
-			part.only = []string{name}
-			parts = append(parts, part)
-		}
-	}
-	return parts, nil
-}
+	o.took = time.Since(began)
 
-func matches(name string, patterns ...string) bool {
-	ok, _ := regexp.MatchString(anyOf(patterns), name) // the test binary reports a bad pattern
-	return ok
-}
-
-// outcome is what one process did.
-type outcome struct {
-	results []result
-	output  string // without what the passed and skipped tests wrote
-	took    time.Duration
-	err     error
-}
-
-func (j job) run(ctx context.Context, binary string) outcome {
-	flags := []string{"-test.v", "-test.paniconexit0", "-test.timeout=40m"}
-	if len(j.only) > 0 {
-		flags = append(flags, "-test.run="+anyOf(j.only))
-	}
-	if len(j.skip) > 0 {
-		flags = append(flags, "-test.skip="+anyOf(j.skip))
-	}
-	cmd := j.command(ctx, binary, append(flags, j.flags...)...)
-	cmd.WaitDelay = 10 * time.Second // for a process that a test left behind with its output open
-	began := time.Now()
-	out, err := cmd.CombinedOutput()
-	o := outcome{took: time.Since(began)}
-	o.results, o.output = parseOutput(j.String(), string(out))
-	if err != nil {
-		o.err = errFailed
-		o.output += err.Error() + "\n"
-		if !slices.ContainsFunc(o.results, func(r result) bool { return r.Verdict == failed }) { // it crashed or timed out
-			o.results = append(o.results, result{Verdict: failed, Job: j.String(), Test: strings.Join(j.only, ","), Seconds: o.took.Seconds()})
-		}
-	}
-	if j.each && len(o.results) == 1 && cmd.ProcessState != nil {
+	convert := exec.CommandContext(ctx, x.test2json, "-t")
+	convert.Stdin = bytes.NewReader(text)
+	events, err := convert.Output()
+	err = errors.Join(err, o.parse(j, events, failure))
+	if len(o.results) == 1 {
 		o.results[0].CPU = (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
 	}
-	return o
-}
-
-// progress prints the failures of a job at once, and one line when its last process has ended.
-type progress struct {
-	job    job
-	left   int
-	took   time.Duration
-	failed bool
-}
-
-func (p *progress) add(out io.Writer, o outcome) {
-	p.took += o.took
-	if o.err != nil {
-		p.failed = true
-		fmt.Fprint(out, o.output)
-	}
-	if p.left--; p.left > 0 {
-		return
-	}
-	verdict := "ok  "
-	if p.failed {
-		verdict = "FAIL"
-	}
-	fmt.Fprintf(out, "%s\t%s\t%.1fs\n", verdict, p.job, p.took.Seconds())
+	o.reads = filesRead(readLog, j[0].pkg)
+	return err
 }

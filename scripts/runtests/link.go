@@ -3,56 +3,57 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 )
 
-// linkTests brings the test binaries of the packages, or of all if there are none, up to date. It returns their paths
-// by package. Packages are named as ./DIR.
-func linkTests(ctx context.Context, packages []string, race bool) (map[string]string, error) {
-	list := exec.CommandContext(ctx, "go", "list", "-find", "-f", "{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}", "./...")
-	list.Stderr = os.Stderr
-	dirs, err := list.Output()
-	if err != nil {
-		return nil, fmt.Errorf("go list: %w", err)
-	}
-	root, err := os.Getwd()
-	if err != nil {
-		return nil, err
-	}
-	kind, cgo := "tests", "0"
-	if race {
-		kind, cgo = "race", "1"
-	}
+// binaryKey identifies a test binary.
+type binaryKey struct {
+	pkg  string
+	race bool
+}
 
-	// go test names a binary after the last element of its package, so namesakes need different directories.
-	binaries, batches, namesakes := map[string]string{}, map[string][]string{}, map[string]int{}
-	for dir := range strings.Lines(string(dirs)) {
-		pkg := "." + strings.TrimPrefix(strings.TrimSpace(dir), root)
-		name := path.Base(pkg)
-		namesakes[name]++
-		if packages == nil || slices.Contains(packages, pkg) {
-			to := filepath.Join(root, ".cache", kind, strconv.Itoa(namesakes[name]))
-			binaries[pkg], batches[to] = filepath.Join(to, name+".test"), append(batches[to], pkg)
-		}
+// link brings the test binaries of the runs up to date, and returns their paths.
+func (m *module) link(ctx context.Context, runs []run) (map[binaryKey]string, error) {
+	wanted := map[binaryKey]bool{}
+	for _, r := range runs {
+		wanted[binaryKey{r.pkg, r.race}] = true
 	}
-	for _, pkg := range packages {
-		if binaries[pkg] == "" {
-			return nil, fmt.Errorf("package %s has no tests", pkg)
+	binaries := map[binaryKey]string{}
+	for _, race := range []bool{false, true} {
+		// go test names a binary after the last element of its package, so namesakes need different directories.
+		batches, namesakes := map[string][]string{}, map[string]int{}
+		for _, pkg := range slices.Sorted(maps.Keys(m.packages)) {
+			name := path.Base(m.packages[pkg].ImportPath)
+			namesakes[name]++
+			if key := (binaryKey{pkg, race}); wanted[key] {
+				to := filepath.Join(m.packages[pkg].Module.Dir, ".cache", "tests", fmt.Sprintf("%d-race=%t", namesakes[name], race))
+				binaries[key], batches[to] = filepath.Join(to, name+".test"), append(batches[to], pkg)
+			}
 		}
-	}
-	for to, batch := range batches {
-		args := []string{"test", "-c", "-vet=off", "-ldflags=-s -w", "-race=" + strconv.FormatBool(race), "-o", to + "/"}
-		link := exec.CommandContext(ctx, "go", append(args, batch...)...)
-		link.Env, link.Stderr = append(os.Environ(), "CGO_ENABLED="+cgo), os.Stderr
-		if err := link.Run(); err != nil {
-			return nil, fmt.Errorf("go test -c: %w", err)
+		for to, batch := range batches {
+			if err := linkInto(ctx, to, batch, race); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return binaries, nil
+}
+
+func linkInto(ctx context.Context, dir string, packages []string, race bool) error {
+	args := []string{"test", "-c", "-vet=off", "-ldflags=-s -w", "-race=" + strconv.FormatBool(race), "-o", dir + "/"}
+	link := exec.CommandContext(ctx, "go", append(args, packages...)...)
+	link.Stderr = os.Stderr
+	if race {
+		link.Env = append(os.Environ(), "CGO_ENABLED=1")
+	}
+	if err := link.Run(); err != nil {
+		return fmt.Errorf("go test -c: %w", err)
+	}
+	return nil
 }

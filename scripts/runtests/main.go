@@ -1,12 +1,12 @@
-// Command runtests runs test binaries side by side for scripts/test.sh. Unlike go test, it links a binary only when its
-// code has changed, can run each test of a package in a process of its own, and records how long each test took.
-// It never reuses the result of a test. Start at job.go.
+// Command runtests runs tests as their comments declare, for scripts/test.sh. Unlike go test, it links a binary only when
+// its code has changed, gives each test on real servers a process of its own, and can resume from a record.
+// Start at declare.go and job.go.
 //
 // Usage:
 //
-//	runtests [-p N] [-race] -results FILE < JOBS
-//	runtests -link
-//	runtests -summary -results FILE
+//	runtests -results FILE [FLAG...] STEP [PACKAGE...]
+//
+// The steps are link, run, idle (which runs the tests in virtual time) and report.
 package main
 
 import (
@@ -16,70 +16,124 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"sync"
-
-	"golang.org/x/sync/errgroup"
+	"os/signal"
+	"slices"
+	"syscall"
+	"time"
 )
 
+// options are the flags of the command.
+type options struct {
+	selection
+	results string
+	resume  bool
+	until   time.Time
+}
+
 func main() {
-	var (
-		processes = flag.Int("p", 1, "how many processes run at a time")
-		race      = flag.Bool("race", false, "use the race detector")
-		link      = flag.Bool("link", false, "only link the test binaries of all packages")
-		summary   = flag.Bool("summary", false, "only print the slowest tests and the totals")
-		results   = flag.String("results", os.DevNull, "the file that collects the results")
-	)
+	var o options
+	flag.Func("tier", "run this tier and those before it: test (the default), ci, long or release", func(name string) error {
+		if o.tier = tier(slices.Index(tierNames[:tierManual], name)); o.tier < 0 {
+			return errors.New("unknown tier")
+		}
+		return nil
+	})
+	flag.StringVar(&o.share, "share", "", "add the share of the long tier that this `text` picks")
+	flag.StringVar(&o.suite, "suite", "", "run the tests that name this suite, instead of a tier")
+	flag.StringVar(&o.server, "server", "", "run only the tests on this server")
+	flag.BoolVar(&o.short, "short", false, "start no server")
+	flag.BoolVar(&o.race, "race", false, "run only the tests with the race detector")
+	flag.StringVar(&o.results, "results", "", "the `file` that collects the results")
+	flag.BoolVar(&o.resume, "resume", false, "do not repeat the results in that file whose inputs are unchanged")
+	until := flag.Int64("until", 0, "stop at this Unix `time`")
 	flag.Parse()
-	ctx := context.Background()
-	var err error
-	switch {
-	case *link:
-		_, err = linkTests(ctx, nil, *race)
-	case *summary:
-		err = printSummary(os.Stdout, *results)
-	default:
-		err = run(ctx, os.Stdin, os.Stdout, *processes, *race, *results)
+	if flag.NArg() == 0 || o.results == "" {
+		flag.Usage()
+		os.Exit(2)
 	}
+	if o.packages = flag.Args()[1:]; *until > 0 {
+		o.until = time.Unix(*until, 0)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := o.do(ctx, flag.Arg(0), os.Stdout)
+	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "runtests:", err)
 		os.Exit(1)
 	}
 }
 
-var errFailed = errors.New("some tests failed")
+var errIncomplete = errors.New("some tests have failed or are missing")
 
-// run runs the jobs in their order, and appends the outcome of each test to the file results.
-func run(ctx context.Context, in io.Reader, out io.Writer, processes int, race bool, results string) error {
-	jobs, err := readJobs(in)
-	if err != nil || len(jobs) == 0 {
-		return err
-	}
-	var packages []string
-	for _, j := range jobs {
-		packages = append(packages, j.pkg)
-	}
-	binaries, err := linkTests(ctx, packages, race)
+// do carries out a step. Failed tests are an error only of the step report.
+func (o options) do(ctx context.Context, step string, out io.Writer) error {
+	m, err := readModule(ctx)
 	if err != nil {
 		return err
 	}
-	var group errgroup.Group
-	var printing sync.Mutex
-	group.SetLimit(processes)
-	for _, j := range jobs {
-		parts, err := j.parts(ctx, binaries[j.pkg])
-		if err != nil {
-			return errors.Join(err, group.Wait())
-		}
-		total := &progress{job: j, left: len(parts)}
-		for _, part := range parts {
-			group.Go(func() error {
-				outcome := part.run(ctx, binaries[j.pkg])
-				printing.Lock()
-				defer printing.Unlock()
-				total.add(out, outcome)
-				return errors.Join(appendResults(results, outcome.results), outcome.err)
-			})
-		}
+	todo, err := o.pick(m.runs)
+	if err != nil {
+		return err
 	}
-	return group.Wait()
+	results, err := readResults(o.results)
+	if err != nil {
+		return err
+	}
+	var rec *record
+	if o.resume {
+		if rec, err = openRecord(ctx, m, o.selection); err != nil {
+			return err
+		}
+		results, todo = rec.review(todo, results)
+	} else {
+		todo = withoutResults(todo, results)
+	}
+	switch step {
+	case "link":
+		_, err := m.link(ctx, todo)
+		return err
+	case "run", "idle":
+		todo = slices.DeleteFunc(todo, func(r run) bool { return r.idle != (step == "idle") })
+		return o.run(ctx, m, rec, todo, out)
+	case "report":
+		if len(todo) > 0 {
+			printMissing(out, todo)
+		}
+		if printSummary(out, results)+len(todo) > 0 {
+			return errIncomplete
+		}
+		return nil
+	}
+	return fmt.Errorf("unknown step %q", step)
+}
+
+func withoutResults(runs []run, results []result) []run {
+	done := map[string]bool{}
+	for _, r := range results {
+		done[r.key()] = true
+	}
+	return slices.DeleteFunc(runs, func(r run) bool { return done[r.key()] })
+}
+
+// run runs tests until the time is up. rec is nil unless the results are kept for later.
+func (o options) run(ctx context.Context, m *module, rec *record, runs []run, out io.Writer) (err error) {
+	x := &runner{selection: o.selection, out: out, installed: map[string]error{}}
+	if x.binaries, err = m.link(ctx, runs); err != nil {
+		return err
+	}
+	if x.test2json, err = output(ctx, "go", "tool", "-n", "test2json"); err != nil {
+		return err
+	}
+	x.report = func(j job, results []result, reads []string) error {
+		if rec != nil {
+			rec.sign(j, results, reads)
+		}
+		return appendResults(o.results, results)
+	}
+	if !o.until.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, o.until)
+		defer cancel()
+	}
+	return x.runAll(ctx, runs)
 }

@@ -20,6 +20,8 @@ import (
 	"ha/raftfsm"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 // rig is a witness for tests with real servers.
 type rig struct {
 	t    *testing.T
@@ -104,6 +106,8 @@ func (r *rig) has(set gtid.Set) {
 
 // The witness is the only acker. Its primary dies, and a server that has received nothing fetches
 // everything from the witness.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release mariadb-11.8=long
 func TestTheLastRows(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	a, b := nodes[0], nodes[1]

@@ -77,6 +77,7 @@ func TestNoAcknowledgementAfterDamage(t *testing.T) {
 	}
 }
 
+//ha:run mysql=test mariadb=ci mysql-9=release
 func TestWitnessBeginsAfterPurgedLogs(t *testing.T) {
 	a := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, time.Minute)

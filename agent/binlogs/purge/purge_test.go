@@ -20,6 +20,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 // rig is a server, its purger, and the holders of its logs.
 type rig struct {
 	t *testing.T

@@ -13,6 +13,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 // A real server has its role's variables after a change of role, a restart and an external change. A value
 // that the server rejects is reported and does not block the others.
 func TestVariablesFollowRole(t *testing.T) {

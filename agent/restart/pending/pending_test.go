@@ -12,6 +12,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 func TestPendingChanges(t *testing.T) {
 	dir, included := t.TempDir(), t.TempDir()
 	write := func(path, options string) {

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+//ha:package mysql=test mariadb=long mysql-9=release
+
 func TestListeners(t *testing.T) {
 	v4 := tempFile(t, `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 0100000A:0CEA 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1

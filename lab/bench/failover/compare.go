@@ -27,7 +27,7 @@ func awaitTurn(ctx context.Context, turn <-chan struct{}, timeout time.Duration)
 
 // compareBuilds measures two builds of ha, each with its defaults. Their clusters take turns, so
 // that whatever else the machine does slows both.
-func compareBuilds(ctx context.Context, binary, other, base string, rounds int, pace time.Duration) error {
+func compareBuilds(ctx context.Context, binary, other, base string, rounds int, pace time.Duration, most float64) error {
 	first, err := netip.ParseAddr(base)
 	if err != nil || !first.Is4() {
 		return fmt.Errorf("-base-address %q is not an IPv4 address", base)
@@ -74,5 +74,5 @@ func compareBuilds(ctx context.Context, binary, other, base string, rounds int, 
 	report(other, theirs)
 	ratio := stage.Compare(ours, theirs)
 	fmt.Printf("ratio of p50: %s\n", ratio)
-	return ratio.AtMost(1, "the other build's p50")
+	return ratio.AtMost(most, "the other build's p50")
 }

@@ -42,9 +42,10 @@ func run(ctx context.Context) error {
 	all := flag.Int("stop-all", 0, "how often all servers are shut down at once, after the rounds of -stop")
 	hosts := flag.Int("hosts", 0, "how often the primary's host is lost, in a cluster of its own")
 	against := flag.String("against", "", "separate benchmark: path of another build of ha, whose cluster takes turns with this one's")
+	most := flag.Float64("at-most", 1, "with -against: the goal for the ratio of the medians")
 	flag.Parse()
 	if *against != "" {
-		return compareBuilds(ctx, *binary, *against, *base, *rounds, *pace)
+		return compareBuilds(ctx, *binary, *against, *base, *rounds, *pace, *most)
 	}
 	if *stop+*all > 0 {
 		return stops(ctx, *binary, *base, *stop, *all, *pace)

@@ -1,0 +1,77 @@
+package main
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// shares is the number of parts into which the long tests are divided. One takes a few minutes.
+const shares = 50
+
+// selection says which of the declared runs are wanted.
+type selection struct {
+	tier     tier
+	share    string // adds the share of the long tier that this text picks
+	suite    string // replaces the tier
+	server   string
+	packages []string // ./DIR, or ./DIR/... for a whole tree
+	short    bool     // runs each test without a server
+	race     bool     // only the runs with the race detector
+}
+
+func (s selection) pick(all []run) (runs []run, err error) {
+	for _, r := range all {
+		if !s.wants(r) {
+			continue
+		}
+		if s.short {
+			r.server, r.flags = noServer, append(slices.Clone(r.flags), "-test.short")
+		}
+		runs = append(runs, r)
+	}
+	if len(runs) == 0 {
+		return nil, fmt.Errorf("no test is declared for %+v", s)
+	}
+	return runs, nil
+}
+
+func (s selection) wants(r run) bool {
+	covers := func(pattern string) bool {
+		tree, recursive := strings.CutSuffix(pattern, "/...")
+		return r.pkg == tree || recursive && strings.HasPrefix(r.pkg, tree+"/")
+	}
+	switch {
+	case len(s.packages) > 0 && !slices.ContainsFunc(s.packages, covers):
+		return false
+	case s.server != "" && r.server != s.server, s.race && !r.race:
+		return false
+	case s.suite != "":
+		return slices.Contains(r.suites, s.suite)
+	}
+	return r.tier <= s.tier || r.tier == tierLong && s.share != "" && inShare(s.share, r)
+}
+
+func inShare(share string, r run) bool {
+	sum := sha256.Sum256([]byte(share + " " + r.key()))
+	return binary.BigEndian.Uint64(sum[:])%shares == 0
+}
+
+func depsDir() string { return cmp.Or(os.Getenv("HA_DEPS_DIR"), ".deps") }
+
+// program returns the path of a server. HA_MYSQLD replaces the selected one, or else the default one.
+func (s selection) program(server string) string {
+	own := os.Getenv("HA_MYSQLD")
+	switch {
+	case server == noServer:
+		return ""
+	case own != "" && server == cmp.Or(s.server, defaultServer):
+		return own
+	}
+	return filepath.Join(depsDir(), servers[server])
+}
