@@ -27,8 +27,9 @@ func (d replicationPlanner) keepAcknowledging(p, n *NodeView, m Member) {
 	}
 	r := n.Report
 	primary, _ := d.s.Member(d.s.Primary)
-	followed := r.Token.Epoch == d.s.Epoch && r.ServerUUID == a.ServerUUID && r.SuperReadOnly &&
-		r.Replica != nil && r.Replica.SourceHost == primary.MySQLHost && r.Replica.SourcePort == primary.MySQLPort
+	// A server whose agent acknowledges loses its channel in a restart.
+	otherSource := r.Replica != nil && (r.Replica.SourceHost != primary.MySQLHost || r.Replica.SourcePort != primary.MySQLPort)
+	followed := r.Token.Epoch == d.s.Epoch && r.ServerUUID == a.ServerUUID && r.SuperReadOnly && !otherSource
 	if followed && !d.follows(r, true) && d.errantOf(p, r).IsEmpty() {
 		d.follow(p, n, m, true)
 	}

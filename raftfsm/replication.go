@@ -63,12 +63,14 @@ func (d replicationPlanner) reconcile(p *NodeView, m Member) {
 		if d.examine(p, n) || d.rebuilds.rebuildIfBroken(n, m) || d.rebuilds.rebuildIfDamaged(n, m) {
 			return
 		}
+		// The ackers of a switchover's target follow it already. They are ordered again, so that their tokens have its epoch.
+		knowsEpoch := !acker || r.Token.Epoch == d.s.Epoch
 		switch errant := d.provenErrant(p, n); {
 		case !errant.IsEmpty():
 			d.rebuilds.rebuildDiverged(m, "errant transactions "+d.forDisplay(errant, p, n).String())
 		case !d.skippedOwn(r).IsEmpty():
 			d.rebuilds.rebuildDiverged(m, "it has skipped its own transactions "+d.skippedOwn(r).String())
-		case d.follows(r, acker):
+		case d.follows(r, acker) && knowsEpoch:
 		case !d.errantOf(p, r).IsEmpty():
 			d.recheck(retryStep) // the primary's report may just be out of date
 		default:

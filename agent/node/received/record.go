@@ -21,7 +21,7 @@ type record struct {
 }
 
 // describes reports whether r applies to a server in an epoch. A node learns of an epoch only from its next order, and
-// may acknowledge in it long before: the ackers of a switchover's target need no order afterwards. So only a seal shows
+// may acknowledge in it before, as the ackers of a switchover's target do. So only a seal shows
 // that an epoch has ended for this node. The floor of the next one then has all that was acknowledged.
 func (r *record) describes(epoch uint64, server string) bool {
 	sameServer := r.Server == server || r.Server == ""
