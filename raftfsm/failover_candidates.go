@@ -189,10 +189,11 @@ func (d failoverPlanner) beingReplaced(x sealed) bool {
 	return x.m.ID == d.s.Primary && d.s.Request != nil && d.s.Request.Kind == RequestFailover
 }
 
-// diskUnhealthy reports whether x has a disk problem that would cause a failover on a primary with clients.
+// diskUnhealthy reports whether x has a disk problem that has caused this failover, or has lasted long enough to cause one.
 func (d failoverPlanner) diskUnhealthy(x sealed) bool {
 	problem, found := diskProblem(d.v.Node(x.m.ID).Report)
-	return found && (refusesWrites(problem) || problem.For >= d.hungAfter(x.m.ID))
+	isCause := x.m.ID == d.s.Primary && DecodeCause(d.s.Cause, d.s.Why) == CauseDisk
+	return found && (isCause || problem.For >= d.hungAfter(x.m.ID))
 }
 
 // promotionFailed reports whether x could not be promoted in this epoch, so that another candidate should be

@@ -159,6 +159,11 @@ func TestPrimaryWithBadDiskIsNotChosenAgain(t *testing.T) {
 	if got := best(); got != "a" {
 		t.Errorf("full for a moment: %s", got)
 	}
+	s.Cause = CauseDisk
+	if got := best(); got != "b" {
+		t.Errorf("full for a moment, which has stopped its commits: %s", got)
+	}
+	s.Cause = ""
 	full("a", s.Policy.HungAfter)
 	if got := best(); got != "b" {
 		t.Errorf("full: %s", got)

@@ -20,6 +20,7 @@ func TestOnlyFailedWritesShortenTheWait(t *testing.T) {
 		{coded.CodeDiskStall, time.Second, false},
 	} {
 		s, v := healthyThree(t)
+		s.K, s.Ackers = 1, []Acker{{Node: "b", ServerUUID: uuidB}}
 		r := v.Node(s.Primary).Report
 		r.Problems, r.WaitingFor = []Problem{{Code: c.code, For: 100 * time.Millisecond}}, c.waiting
 		if why := newDecider(&s, &v).failover.diskFailure(r); (why.text != "") != c.replaced {

@@ -31,7 +31,7 @@ func (o *Observer) RunDiskProbes(ctx context.Context) error {
 	for ctx.Err() == nil {
 		stalled := false
 		select {
-		case <-time.After(wait.About(ProbeEvery)):
+		case <-time.After(wait.About(o.probePause())):
 		case <-o.commitsStalled:
 			stalled = true
 		case <-ctx.Done():
@@ -69,6 +69,16 @@ func (o *Observer) RunDiskProbes(ctx context.Context) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// probePause is short after a disk has become full, so that a failover does not act on a problem that has ended.
+func (o *Observer) probePause() time.Duration {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.disk != nil && o.disk.Code == coded.CodeDiskFull && o.clock.Boottime()-o.diskAt < ProbeEvery {
+		return Heartbeat
+	}
+	return ProbeEvery
 }
 
 // noticeStall asks for a probe if commits wait and none has completed since the last poll. The caller holds o.mu.
