@@ -22,6 +22,7 @@ func serves(host *bubbleHost) bool {
 var faults = []randomStep{
 	{"kill the agent", 3, nil, (*history).killAgent},
 	{"kill mysqld", 3, hasServer, (*history).killMysqld},
+	{"get mysqld stuck in its stack trace", 1, serves, func(_ *history, host *bubbleHost) { host.db.Abort(time.Hour) }},
 	{"cut the power", 4, nil, (*history).cutPower},
 	{"cut the power everywhere", 1, nil, (*history).cutAllPower},
 	{"cut the power here and at the primary", 2, nil, (*history).cutPowerWithPrimary},
@@ -171,13 +172,17 @@ func shortenLog(dir string) error {
 	})
 }
 
-// holderFaults are those that can happen to the only replica with the last rows.
-var holderFaults = []randomStep{
+// survivedFaults leave the only replica with the last rows able to pass them on.
+var survivedFaults = []randomStep{
 	{"nothing", 2, nil, func(*history, *bubbleHost) {}},
 	{"reboot", 4, nil, (*history).reboot},
 	{"kill mysqld", 1, hasServer, (*history).killMysqld},
 	{"kill and start the agent", 1, nil, func(h *history, host *bubbleHost) { h.killAgent(host); h.boot(host) }},
 	{"restart the agent", 1, nil, (*history).restartAgent},
+}
+
+// damagingFaults may take those rows away.
+var damagingFaults = []randomStep{
 	{"hang the log's disk", 2, nil, (*history).hangLog},
 	{"delete the log's files", 1, nil, damaging(deleteLogFiles)},
 	{"delete the log's directory twice", 2, nil, func(h *history, host *bubbleHost) {
@@ -229,14 +234,29 @@ func (h *history) strandRows(*bubbleHost) {
 		h.burst()
 	}
 	h.cutPower(primary)
-	h.take(h.choose(holderFaults), holders[0])
+	survives := h.random.IntN(3) == 0
+	if survives {
+		h.take(h.choose(survivedFaults), holders[0])
+	} else {
+		h.take(h.choose(damagingFaults), holders[0])
+	}
 	h.pass(time.Second)
 	for _, host := range h.servers() {
 		host.db.Set(func(s *nodetest.State) { s.ApplyTime, s.ReceiveLag = 0, 0 })
 	}
 	h.net.Cut(nil)
-	for end := h.now() + 8*time.Second; h.now() < end && h.writableHost() == nil; {
+	patience := 8 * time.Second
+	if survives {
+		patience = time.Minute
+	}
+	for end := h.now() + patience; h.now() < end && h.writableHost() == nil; {
 		h.pass(500 * time.Millisecond)
+	}
+	if successor := h.writableHost(); successor != nil {
+		h.checkRows(successor)
+	} else if survives {
+		_, seen := h.healthy(0)
+		h.t.Fatalf("%v: no replica has taken over: %s", h.now(), seen)
 	}
 }
 

@@ -197,6 +197,12 @@ func (s *Process) CheckDead() {
 	}
 }
 
+// Crashing reports whether mysqld is in its handler of a fatal signal.
+func (s *Process) Crashing() bool {
+	proc := s.current.Load()
+	return proc != nil && proc.Crashing()
+}
+
 // ProcessID returns an ID of the running mysqld process that is unique even across reboots, or "" if none runs.
 func (s *Process) ProcessID() string {
 	if proc := s.current.Load(); proc != nil {

@@ -29,8 +29,8 @@ func TestCrashIsNoticedBeforeTheExit(t *testing.T) {
 	blockErrorLog(t, n)
 	n.Signal(syscall.SIGABRT)
 	polltest.Eventually(t, time.Minute, "the crash is noticed", isDead)
-	if !n.Process.Alive() {
-		t.Error("the process has exited, so this test shows nothing")
+	if !n.Process.Crashing() {
+		t.Error("the process is no longer in its handler, so this test shows nothing")
 	}
 }
 

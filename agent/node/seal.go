@@ -90,7 +90,7 @@ func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 func (e *executor) awaitStackTrace(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, stackTraceTimeout)
 	defer cancel()
-	for e.sup.IsDead() && e.md.Process.Alive() && !e.md.Process.CoreDumping() {
+	for e.md.Process.Crashing() && !e.md.Process.CoreDumping() {
 		select {
 		case <-e.md.Process.Exited():
 			return

@@ -135,16 +135,16 @@ func fatalHandlers(pid int) (signals uint64, known bool) {
 	return caught & fatalSignals, err == nil
 }
 
-// crashing reports whether mysqld is in its handler of a fatal signal, which prints a stack trace and then exits. That
+// Crashing reports whether mysqld is in its handler of a fatal signal, which prints a stack trace and then exits. That
 // takes up to a second, in which other threads still answer. The kernel removes such a handler when it calls it.
-func (p *Process) crashing() bool {
+func (p *Process) Crashing() bool {
 	now, known := fatalHandlers(p.PID)
-	return known && p.handlers.Load()&^now != 0
+	return known && p.handlers.Load()&^now != 0 && p.Alive() && !isDead(p.PID)
 }
 
 // CheckDead closes the channel Dead if the process has crashed or has been killed, even if it has not finished exiting.
 func (p *Process) CheckDead() {
-	if p.Alive() && (isDead(p.PID) || p.crashing()) {
+	if p.Alive() && (isDead(p.PID) || p.Crashing()) {
 		p.markDead()
 	}
 }

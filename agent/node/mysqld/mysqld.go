@@ -70,6 +70,7 @@ type Process interface {
 	AwaitStop(ctx context.Context) (by string)
 	CheckDead()
 	CoreDumping() bool
+	Crashing() bool        // whether mysqld is in its handler of a fatal signal
 	Dead() <-chan struct{} // closed when the server has stopped working, which may be before Exited
 	Exited() <-chan struct{}
 	PID() int

@@ -36,7 +36,7 @@ func (s *State) status() mysqlctl.Status {
 	if len(s.waiters) > 0 {
 		st.WaitingFor = max(st.WaitingFor, time.Since(s.waiters[0].from))
 	}
-	if (s.diskIsFull() || s.DiedSilently && s.networked()) && !s.ReadOnly { // the clients are taken to write without a pause
+	if (s.diskIsFull() || s.crashing) && !s.ReadOnly { // the clients are taken to write without a pause
 		st.Waiting, st.WaitingFor = st.Waiting+1, max(st.WaitingFor, time.Since(s.loggedAt))
 	}
 	for _, uuid := range s.Attached {

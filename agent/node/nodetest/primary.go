@@ -124,7 +124,7 @@ func (s *Server) Insert(ctx context.Context, body string) (string, error) {
 // logIsBlocked reports whether a commit cannot be written to the binary log now.
 func (s *State) logIsBlocked() bool {
 	const groupsBehindWaiter = 2 // on MariaDB
-	return s.DiedSilently || s.diskIsFull() || s.group.MariaDB && len(s.waiters) >= groupsBehindWaiter
+	return s.crashing || s.diskIsFull() || s.group.MariaDB && len(s.waiters) >= groupsBehindWaiter
 }
 
 func (s *State) diskIsFull() bool {

@@ -26,7 +26,7 @@ func (s *State) Run() {
 	s.ReadOnly, s.SemiSync, s.AckCount, s.Waiting, s.YesTx, s.NoTx = true, false, 1, 0, 0, 0
 	s.fences, s.acked = 0, map[string]int{}
 	s.Receiving, s.Ack, s.applying, s.ioErr = false, false, !s.networked(), mysqlctl.ReplicaError{}
-	s.stoppedBy, s.letGo = "", false
+	s.stoppedBy, s.letGo, s.crashing = "", false, false
 	s.notify()
 	if exit := s.exit; s.networked() {
 		s.listen()
@@ -65,9 +65,15 @@ func (s *Server) Crash() { s.Set((*State).Die) }
 // Abort crashes the server, which stops committing, but prints a stack trace for a while before it exits.
 func (s *Server) Abort(trace time.Duration) {
 	s.Set(func(s *State) {
-		s.DiedSilently = true
+		s.DiedSilently, s.crashing = true, true
 		s.afterDelay(trace, (*State).Die)
 	})
+}
+
+// Crashing reports whether the server is printing the stack trace of Abort.
+func (s *Server) Crashing() bool {
+	defer s.lock()()
+	return s.Running && s.crashing
 }
 
 // afterDelay changes the server later, unless its process has ended by then.

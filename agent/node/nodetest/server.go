@@ -3,7 +3,7 @@
 // A [Server] from [New] runs alone: the test sets its [State], injects faults and reads the log of effects. The servers
 // of a [Group] also replicate over an in-memory network. They model what the guarantees depend on: binary logs, GTID
 // sets, receiver and applier threads, semisynchronous acknowledgements (AFTER_SYNC), crash recovery and read-only mode.
-// They also speak the replication protocol with the agents' logs. TestContract checks that model against real servers.
+// They also speak the replication protocol with the agents' logs. agent/contract_test.go checks that model against real servers.
 package nodetest
 
 import (
@@ -113,7 +113,8 @@ type State struct {
 
 	everReceived gtid.Set // also what a power loss has taken from the relay log
 	stoppedBy    string   // who has asked this run to shut down
-	letGo        bool     // that shutdown has confirmed commits without an acknowledgement
+	crashing     bool
+	letGo        bool // that shutdown has confirmed commits without an acknowledgement
 }
 
 // New returns a stopped server that runs alone. It belongs to cluster c1 and has executed [OtherUUID]:1-10. Its

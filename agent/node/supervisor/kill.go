@@ -62,7 +62,7 @@ func (s *Supervisor) KillFor(ctx context.Context, reason KillReason, cause error
 		return nil
 	}
 	// If the process is already exiting, only wait for it, and record no kill.
-	if !s.IsDead() || s.md.Process.CoreDumping() {
+	if !s.IsDead() || s.md.Process.CoreDumping() || s.md.Process.Crashing() {
 		if s.cfg.InMaintenance() {
 			return errMaintenance
 		}
@@ -74,6 +74,27 @@ func (s *Supervisor) KillFor(ctx context.Context, reason KillReason, cause error
 	s.stopping = true
 	s.mu.Unlock()
 	return sendKill(ctx, s.md)
+}
+
+// crashTimeout is how long mysqld may stay in its handler of a fatal signal.
+const crashTimeout = 10 * time.Second
+
+var errStuckInCrash = errors.New("mysqld has crashed, and does not finish its stack trace")
+
+// endCrash waits until a dead mysqld has exited, and kills it if it is stuck in its signal handler.
+func (s *Supervisor) endCrash(ctx context.Context) {
+	for {
+		select {
+		case <-s.md.Process.Exited():
+			return
+		case <-ctx.Done():
+			return
+		case <-time.After(crashTimeout):
+		}
+		if s.md.Process.Crashing() && !s.md.Process.CoreDumping() {
+			_ = s.KillFor(ctx, KillCrashed, errStuckInCrash) // under maintenance, it tries again
+		}
+	}
 }
 
 // PoisonAndKill kills a primary as KillFor does. It first tries, for up to PoisonTimeout, to keep the

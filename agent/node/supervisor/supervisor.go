@@ -233,6 +233,7 @@ func (s *Supervisor) Run(ctx context.Context) error {
 				s.cfg.OnDead()
 			case <-ctx.Done():
 			}
+			s.endCrash(ctx)
 			select {
 			case <-s.md.Process.Exited():
 				fails = s.exited(fails)
