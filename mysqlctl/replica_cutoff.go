@@ -93,7 +93,7 @@ func (w *cutoffWatch) receiverStopped(ctx context.Context, received, executed gt
 	case endIsKnown:
 		w.endExamined()
 	default:
-		w.unseen.unread.Store(true)
+		w.unseen.blind.Store(true)
 	}
 	return nil
 }

@@ -31,6 +31,7 @@ type unseenWatch struct {
 	// cutoffWatch sets these.
 	rotated atomic.Bool // MySQL's receiver has begun a new file, as it does with each connection
 	unread  atomic.Bool // the end of the previous file could not be read
+	blind   atomic.Bool // ha has ended the current run at a place that it could not examine
 
 	// examined means that the current run has ended, and that its end was examined.
 	examined atomic.Bool
@@ -86,7 +87,9 @@ func (w *unseenWatch) noteStart(ctx context.Context) {
 func (w *unseenWatch) compareRuns(ctx context.Context) error {
 	fl, now := w.conn.flavor(), time.Now()
 	followsRelayLog := fl.Has(flavor.KeepsRelayLog) && !w.checked.IsZero()
-	if followsRelayLog && !w.rotated.Swap(false) {
+	// A new run shows only once its receiver has connected, which may be after the last look.
+	awaitsRun := w.examined.Load() || w.blind.Load()
+	if followsRelayLog && !w.rotated.Swap(false) && !awaitsRun {
 		w.checked = now
 		return nil
 	}
@@ -106,7 +109,7 @@ func (w *unseenWatch) compareRuns(ctx context.Context) error {
 		return nil
 	}
 	examined := w.examined.Swap(false) || last.Examined || followsRelayLog && !unread
-	if !found || damage == nil && examined {
+	if blind := w.blind.Swap(false); !blind && (!found || damage == nil && examined) {
 		w.record(next)
 		return nil
 	}
@@ -186,6 +189,7 @@ func (w *unseenWatch) beforeStart(crashedReplica bool) error {
 		return err
 	}
 	w.pending, w.checked = nil, time.Time{}
+	w.blind.Store(false)
 	_ = os.Remove(w.file().String()) // if it stays, the data may be compared without need
 	return nil
 }
