@@ -129,12 +129,41 @@ func declared(scope string, groups ...*ast.CommentGroup) (runs []run, err error)
 
 // testPackage is what the test files of a directory contain.
 type testPackage struct {
-	runs   []run
-	tests  map[string]string // the source of each test
-	shared string            // all other declarations, without imports and the comments before them
+	runs    []run
+	tests   map[string]string // the source of each test
+	shared  string            // all other declarations, without imports and the comments before them
+	imports []string
 }
 
 var testName = regexp.MustCompile(`^(Test|Fuzz|Example)([^a-z]|$)`)
+
+func isTest(f *ast.FuncDecl) bool {
+	return f.Recv == nil && testName.MatchString(f.Name.Name) && f.Name.Name != "TestMain"
+}
+
+var (
+	likeDeclaration = regexp.MustCompile(`^//\s*ha:\w`)
+	wideDeclaration = regexp.MustCompile(`^//ha:(file|package) `)
+)
+
+// checkComments refuses a declaration that would have no effect.
+func checkComments(file *ast.File) error {
+	ofTests := map[*ast.CommentGroup]bool{}
+	for _, decl := range file.Decls {
+		if f, isFunc := decl.(*ast.FuncDecl); isFunc && isTest(f) {
+			ofTests[f.Doc] = true
+		}
+	}
+	for _, group := range file.Comments {
+		for _, comment := range group.List {
+			counts := wideDeclaration.MatchString(comment.Text) || ofTests[group] && strings.HasPrefix(comment.Text, "//ha:run ")
+			if likeDeclaration.MatchString(comment.Text) && !counts {
+				return fmt.Errorf("%q has no effect: write //ha:run directly above a test, or //ha:file or //ha:package", comment.Text)
+			}
+		}
+	}
+	return nil
+}
 
 // readPackage reads the test files of the package ./DIR. A test runs as its own comment says, or else as that of its
 // file or its package does.
@@ -168,6 +197,12 @@ func (p *testPackage) readFile(pkg, name string) (ofPackage, undeclared []run, e
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := checkComments(file); err != nil {
+		return nil, nil, err
+	}
+	for _, spec := range file.Imports {
+		p.imports = append(p.imports, string(text[spec.Pos()-file.FileStart:spec.End()-file.FileStart]))
+	}
 	ofFile, err := declared("file", file.Comments...)
 	if err != nil {
 		return nil, nil, err
@@ -175,7 +210,8 @@ func (p *testPackage) readFile(pkg, name string) (ofPackage, undeclared []run, e
 	for _, decl := range file.Decls {
 		source := string(text[decl.Pos()-file.FileStart : decl.End()-file.FileStart])
 		f, isFunc := decl.(*ast.FuncDecl)
-		if !isFunc || f.Recv != nil || !testName.MatchString(f.Name.Name) || f.Name.Name == "TestMain" {
+		neverRuns := strings.HasPrefix(source, "func Example") && !strings.Contains(strings.ToLower(source), "output:")
+		if !isFunc || !isTest(f) || neverRuns {
 			if !strings.HasPrefix(source, "import") {
 				p.shared += source + "\n"
 			}

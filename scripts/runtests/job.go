@@ -90,7 +90,7 @@ type runner struct {
 	binaries  map[binaryKey]string
 	test2json string
 	out       io.Writer
-	// report gets the results of each process that was not interrupted, and the files that it has read.
+	// report gets the results of each process, and the files that it has read.
 	report func(j job, results []result, reads []string) error
 
 	mu        sync.Mutex
@@ -123,15 +123,14 @@ func (x *runner) runAll(ctx context.Context, runs []run) error {
 
 func (x *runner) runJob(ctx context.Context, j job) error {
 	var o outcome
-	if lack := x.lack(ctx, j[0]); lack != nil {
+	if lack := x.lack(ctx, j[0]); ctx.Err() != nil {
+		return ctx.Err()
+	} else if lack != nil {
 		for _, r := range j {
 			o.results = append(o.results, r.result(skipped, notInstalled+lack.Error()))
 		}
 	} else if err := x.execute(ctx, j, &o); err != nil {
 		return err
-	}
-	if ctx.Err() != nil {
-		return ctx.Err()
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -210,7 +209,8 @@ func (x *runner) execute(ctx context.Context, j job, o *outcome) error {
 	}
 	o.took = time.Since(began)
 
-	convert := exec.CommandContext(ctx, x.test2json, "-t")
+	o.interrupted = ctx.Err() != nil
+	convert := exec.CommandContext(context.WithoutCancel(ctx), x.test2json, "-t")
 	convert.Stdin = bytes.NewReader(text)
 	events, err := convert.Output()
 	err = errors.Join(err, o.parse(j, events, failure))

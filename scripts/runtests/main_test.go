@@ -23,7 +23,7 @@ import (
 
 var word = flag.String("word", "", "")
 
-func TestGood(t *testing.T) { t.Log("noise", Answer) }
+func TestGood(t *testing.T) { _, err := os.Stat("../absent.md"); t.Log("noise", Answer, err) }
 
 //ha:run none=ci mysql=ci -word=w SOME=v
 func TestArguments(t *testing.T) {
@@ -43,6 +43,20 @@ func TestBad(t *testing.T) { t.Run("part", func(t *testing.T) { t.Error("the cau
 
 //ha:run none=manual suite=exits
 func TestExits(t *testing.T) { os.Exit(3) }
+
+//ha:run none=manual suite=exits
+func TestAfterTheExit(t *testing.T) {}
+
+//ha:run none=manual suite=skips
+func TestAllPartsSkip(t *testing.T) { t.Run("part", func(t *testing.T) { t.Skip("never") }) }
+
+//ha:run none=manual suite=skips
+//ha:run none=manual suite=skips LARGE=1
+func TestLargeSkips(t *testing.T) {
+	if os.Getenv("LARGE") != "" {
+		t.Skip("never")
+	}
+}
 
 //ha:run none=long alone
 func TestSlow(t *testing.T) {
@@ -110,8 +124,9 @@ func TestSelectionsAndVerdicts(t *testing.T) {
 		{selection{tier: tierCI, server: "mysql"}, true, []string{"1 passed, 0 failed, 0 skipped"}},
 		{selection{tier: tierCI, packages: []string{"./b/..."}}, true, []string{"TestNamesake", "1 passed"}},
 		{selection{suite: "bad"}, false, []string{"FAILED: ./a TestBad none: the cause", "0 passed, 1 failed"}},
-		{selection{suite: "exits"}, false, []string{"exit status 3", "0 passed, 1 failed"}},
+		{selection{suite: "exits"}, false, []string{"exit status 3", "MISSING: ./a none: TestAfterTheExit", "0 passed, 1 failed"}},
 		{selection{suite: "renamed"}, false, nil},
+		{selection{packages: []string{"./a/", "./misspelt"}}, false, nil},
 	} {
 		s.selection, s.results = c.selection, filepath.Join(t.TempDir(), "results")
 		s.expect("run report", c.succeeds, c.want...)
@@ -148,6 +163,11 @@ func TestRecord(t *testing.T) {
 	s.write("guide.md", "changed")
 	s.expect("report", false, "TestArguments", "2 runs are missing")
 	s.write("guide.md", "")
+	s.write("absent.md", "")
+	s.expect("report", false, "MISSING: ./a none: TestGood")
+	if err := os.Remove("absent.md"); err != nil {
+		t.Fatal(err)
+	}
 	t.Setenv("PATCH", "1")
 	s.expect("report", false, "MISSING: ./a mysql", "2 runs are missing") // and the skip is no longer covered
 	t.Setenv("PATCH", "")
@@ -155,7 +175,7 @@ func TestRecord(t *testing.T) {
 	s.expect("report", false, "4 runs are missing", "1 passed")
 
 	s.suite = "skips"
-	s.expect("run report", false, "MISSING: ./a none: TestSkips")
+	s.expect("run report", false, "MISSING: ./a none: TestSkips TestAllPartsSkip\n", "MISSING: ./a none LARGE=1: TestLargeSkips")
 }
 
 func TestFailureIsNotRetriedAway(t *testing.T) {
@@ -192,6 +212,13 @@ func TestBadDeclarations(t *testing.T) {
 	for _, line := range []string{"mysql", "mysql=often", "postgres=ci", "alone", "none=test lonely"} {
 		if _, err := parseDeclaration(line); err == nil {
 			t.Errorf("%q is accepted", line)
+		}
+	}
+	t.Chdir(t.TempDir())
+	for _, comment := range []string{"//ha:rnu mysql=ci", "// ha:run mysql=ci", "//ha:run\tmysql=ci", "//ha:run mysql=ci\n"} {
+		(&sample{T: t}).write("a_test.go", "package a\n"+comment+"\nfunc TestA(t *testing.T) {}\n")
+		if _, err := readPackage(".", []string{"a_test.go"}); err == nil {
+			t.Errorf("%q is accepted", comment)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -21,7 +22,7 @@ import (
 type record struct {
 	*module
 	files    map[string]string // a hash of each file that git does not ignore, and the entries of each directory
-	programs []string          // the files that can affect a test that builds or runs other programs of the module
+	programs []string          // the files that can affect a test that starts programs
 	versions map[string]string // of the servers
 	compiled map[string]string // a hash of the compiled files of each package's tests
 }
@@ -76,8 +77,11 @@ func (rec *record) hashFiles(names []string) string {
 	return hashOf(texts...)
 }
 
+// plainName matches the name under which an import is used, if its path tells that.
+var plainName = regexp.MustCompile(`^[a-z]{2}\w*$`)
+
 // inputs returns the hash of a run. reads are the files that its process has opened. What its child processes open is
-// unknown, so a test that may start the module's other programs depends on all of them.
+// unknown, so a test that starts programs depends on all files except tests and pages.
 func (rec *record) inputs(r run, reads []string) string {
 	p := rec.tests[r.pkg]
 	source := p.shared + p.tests[r.test]
@@ -86,8 +90,14 @@ func (rec *record) inputs(r run, reads []string) string {
 			source += p.tests[other]
 		}
 	}
+	for _, spec := range slices.Compact(slices.Sorted(slices.Values(p.imports))) {
+		name := strings.Trim(path.Base(strings.Fields(spec)[0]), `"`)
+		if !plainName.MatchString(name) || strings.Contains(source, name+".") {
+			source += spec
+		}
+	}
 	built := r.pkg
-	if r.inLab() || strings.Contains(source, `"go"`) {
+	if r.inLab() || strings.Contains(source, "exec.Command") {
 		built += " with all programs"
 	}
 	if rec.compiled[built] == "" {
@@ -129,14 +139,19 @@ func filesRead(log, dir string) (reads []string) {
 
 // sign adds the inputs to the results of a job.
 func (rec *record) sign(j job, results []result, reads []string) {
-	reads = slices.DeleteFunc(reads, func(name string) bool { return rec.files[name] == "" })
-	for i, r := range j {
+	reads = slices.DeleteFunc(reads, func(name string) bool { // a file that git ignores differs among machines
+		_, err := os.Lstat(name)
+		return err == nil && rec.files[name] == ""
+	})
+	for i := range results {
+		r := j[slices.IndexFunc(j, func(r run) bool { return r.test == results[i].Test })]
 		results[i].Reads, results[i].Inputs = reads, rec.inputs(r, reads)
 	}
 }
 
 // review returns the recorded results that still count, and the runs that are missing. A failure is not replaced by
-// a later pass with the same inputs. A skip counts only if the test has passed elsewhere, and its server was there.
+// a later pass with the same inputs. A skip counts only if it is due to the server: the test has run on
+// another one, and in no way on this one.
 func (rec *record) review(runs []run, recorded []result) (valid []result, missing []run) {
 	byKey := map[string][]result{}
 	for _, r := range recorded {
@@ -151,11 +166,12 @@ func (rec *record) review(runs []run, recorded []result) (valid []result, missin
 			}
 		}
 		if rank[best[i].Verdict] > rank[skipped] {
-			ran[r.pkg+" "+r.test] = true
+			ran[r.pkg+" "+r.test], ran[r.pkg+" "+r.test+" "+r.server] = true, true
 		}
 	}
 	for i, r := range runs {
-		untested := best[i].Verdict == skipped && (!ran[r.pkg+" "+r.test] || strings.HasPrefix(best[i].Reason, notInstalled))
+		dueToServer := ran[r.pkg+" "+r.test] && (r.race || !ran[r.pkg+" "+r.test+" "+r.server])
+		untested := best[i].Verdict == skipped && (!dueToServer || strings.HasPrefix(best[i].Reason, notInstalled))
 		if best[i].Verdict == "" || untested {
 			missing = append(missing, r)
 		}

@@ -50,6 +50,8 @@ type outcome struct {
 	output  string // without what the passed and skipped tests wrote
 	reads   []string
 	took    time.Duration
+
+	interrupted bool
 }
 
 // event is a line of go test -json.
@@ -60,47 +62,70 @@ type event struct {
 
 var messageLine = regexp.MustCompile(`^ +\w+\.go:\d+: (.*)`)
 
-// parse reads the events of a process. failure is the error of its exit. A test that has no verdict has failed, and so
-// have all tests of a process that fails without naming one.
+// testEvents is what the events say about a top-level test.
+type testEvents struct {
+	event                 // the last one that began or ended it
+	message               string
+	subtests, subtestsRan bool
+}
+
+func (t *testEvents) add(e event) {
+	isSubtest := strings.Contains(e.Test, "/")
+	switch {
+	case e.Action == "output":
+		if m := messageLine.FindStringSubmatch(e.Output); m != nil {
+			t.message = m[1]
+		}
+	case !slices.Contains([]string{"run", passed, failed, skipped}, e.Action):
+	case !isSubtest:
+		t.event = e
+	case e.Action != "run":
+		t.subtests, t.subtestsRan = true, t.subtestsRan || e.Action != skipped
+	}
+}
+
+// parse reads the events of a process. failure is the error of its exit, which fails the tests that were running, or
+// else all. A test that has not begun gets no result. After an interruption only failures count, because the process has
+// not listed the files that it has read.
 func (o *outcome) parse(j job, events []byte, failure error) error {
-	ended, messages := map[string]event{}, map[string]string{}
+	tests := map[string]*testEvents{}
+	for _, r := range j {
+		tests[r.test] = new(testEvents)
+	}
 	var lines []event
 	for line := range bytes.Lines(events) {
 		var e event
 		if err := json.Unmarshal(line, &e); err != nil {
 			return err
 		}
-		test, _, isSubtest := strings.Cut(e.Test, "/")
-		switch e.Action {
-		case "output":
-			lines = append(lines, event{Test: test, Output: e.Output})
-			if m := messageLine.FindStringSubmatch(e.Output); m != nil {
-				messages[e.Test] = m[1]
-			}
-		case passed, failed, skipped:
-			if e.Action == failed && isSubtest && messages[test] == "" {
-				messages[test] = messages[e.Test]
-			}
-			ended[e.Test] = e
+		name, _, _ := strings.Cut(e.Test, "/")
+		if t := tests[name]; t != nil {
+			t.add(e)
 		}
+		lines = append(lines, event{Test: name, Output: e.Output})
 	}
-	blamed := slices.ContainsFunc(j, func(r run) bool { return ended[r.test].Action == failed || ended[r.test].Action == "" })
+	blamed := slices.ContainsFunc(j, func(r run) bool { return tests[r.test].Action == failed || tests[r.test].Action == "run" })
 	for _, r := range j {
-		e := ended[r.test]
-		if e.Action == "" || failure != nil && !blamed {
-			e.Action, messages[r.test] = failed, fmt.Sprint("its process has ended early or failed: ", failure)
+		t := tests[r.test]
+		switch {
+		case o.interrupted && t.Action != failed:
+			continue
+		case t.Action == "run", failure != nil && !blamed:
+			t.Action, t.message = failed, fmt.Sprint("its process has ended early or failed: ", failure)
+		case t.Action == "":
+			continue
+		case t.Action == passed && t.subtests && !t.subtestsRan:
+			t.Action = skipped
+		case t.Action == passed:
+			t.message = ""
 		}
-		if e.Action == passed {
-			messages[r.test] = ""
-		}
-		ended[r.test] = e
-		result := r.result(e.Action, messages[r.test])
-		result.Seconds = e.Elapsed
+		result := r.result(t.Action, t.message)
+		result.Seconds = t.Elapsed
 		o.results = append(o.results, result)
 	}
 	var kept strings.Builder
 	for _, line := range lines {
-		if line.Test == "" || ended[line.Test].Action == failed {
+		if t := tests[line.Test]; t == nil || t.Action == failed {
 			kept.WriteString(line.Output)
 		}
 	}
@@ -119,16 +144,16 @@ func (o *outcome) print(out io.Writer, j job) {
 	switch {
 	case slices.ContainsFunc(o.results, func(r result) bool { return r.Verdict == failed }):
 		fmt.Fprintf(out, "%sFAIL\t%s\t%.1fs\n", o.output, what, o.took.Seconds())
-	case o.took >= shownFrom:
+	case o.took >= shownFrom && !o.interrupted:
 		fmt.Fprintf(out, "ok  \t%s\t%.1fs\n", what, o.took.Seconds())
 	}
 }
 
 // appendResults adds one line of JSON for each result. It writes once, because several processes may share the file.
 func appendResults(file string, results []result) error {
-	var text bytes.Buffer
+	text := bytes.NewBufferString("\n") // ends a line that a power loss has left incomplete
 	for _, r := range results {
-		if err := json.NewEncoder(&text).Encode(r); err != nil {
+		if err := json.NewEncoder(text).Encode(r); err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -26,6 +27,11 @@ type selection struct {
 }
 
 func (s selection) pick(all []run) (runs []run, err error) {
+	for _, pattern := range s.packages {
+		if !slices.ContainsFunc(all, func(r run) bool { return covers(pattern, r) }) {
+			return nil, fmt.Errorf("%s has no tests: name a tree as ./DIR/... and a package as ./DIR", pattern)
+		}
+	}
 	for _, r := range all {
 		if !s.wants(r) {
 			continue
@@ -36,18 +42,19 @@ func (s selection) pick(all []run) (runs []run, err error) {
 		runs = append(runs, r)
 	}
 	if len(runs) == 0 {
-		return nil, fmt.Errorf("no test is declared for %+v", s)
+		return nil, errors.New("no test is declared for that tier, suite and server")
 	}
 	return runs, nil
 }
 
+func covers(pattern string, r run) bool {
+	tree, recursive := strings.CutSuffix(strings.TrimSuffix(pattern, "/"), "/...")
+	return r.pkg == tree || recursive && strings.HasPrefix(r.pkg, tree+"/")
+}
+
 func (s selection) wants(r run) bool {
-	covers := func(pattern string) bool {
-		tree, recursive := strings.CutSuffix(pattern, "/...")
-		return r.pkg == tree || recursive && strings.HasPrefix(r.pkg, tree+"/")
-	}
 	switch {
-	case len(s.packages) > 0 && !slices.ContainsFunc(s.packages, covers):
+	case len(s.packages) > 0 && !slices.ContainsFunc(s.packages, func(pattern string) bool { return covers(pattern, r) }):
 		return false
 	case s.server != "" && r.server != s.server, s.race && !r.race:
 		return false
