@@ -25,6 +25,10 @@ func TestNothingIsStoredWhileEncryptionIsUnknown(t *testing.T) {
 		return a.Value("SELECT COALESCE(MAX(ID), 0) FROM information_schema.PROCESSLIST WHERE COMMAND = 'Sleep' AND USER = '" +
 			mysqltest.ReplUser + "'")
 	}
+	// The first session sleeps too, until the source has read its request for the log.
+	polltest.Eventually(t, 20*time.Second, "the first session receives the log", func() bool {
+		return a.Value("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE COMMAND LIKE 'Binlog Dump%'") == "1"
+	})
 	polltest.Eventually(t, 20*time.Second, "the second session is open", func() bool { return standby() != "0" })
 
 	// Commits go on across new logs although the source accepts no login.
