@@ -30,19 +30,20 @@ type rule struct {
 // final * matches any suffix.
 var rules = map[string]rule{
 	// Helpers and shared vocabulary.
-	"internal":             {layer: 0},
-	"internal/catalog":     {layer: 0, also: "internal/sqllex"},
-	"internal/crypt":       {layer: 0, also: "internal/coded"},
-	"internal/fsutil":      {layer: 0, also: "internal/platform"},
-	"internal/hostnames":   {layer: 0, also: "internal/statefile internal/wait"},
-	"internal/statefile":   {layer: 0, also: "internal/fsutil"},
-	"internal/schedule":    {layer: 0, also: "mysqlctl/gtid"},
-	"internal/history":     {layer: 0, also: "mysqlctl/gtid"},
-	"internal/coded":       {layer: 0},
-	"internal/coded/codes": {layer: 0, also: "internal/coded"},
-	"mysqlctl/gtid":        {layer: 0},
-	"mysqlctl/option":      {layer: 0},
-	"mysqlctl/ownschema":   {layer: 0},
+	"internal":                 {layer: 0},
+	"internal/catalog":         {layer: 0, also: "internal/sqllex"},
+	"internal/crypt":           {layer: 0, also: "internal/coded"},
+	"internal/fsutil":          {layer: 0, also: "internal/platform"},
+	"internal/fsutil/disktest": {layer: 0, also: "internal/fsutil"},
+	"internal/hostnames":       {layer: 0, also: "internal/statefile internal/wait"},
+	"internal/statefile":       {layer: 0, also: "internal/fsutil"},
+	"internal/schedule":        {layer: 0, also: "mysqlctl/gtid"},
+	"internal/history":         {layer: 0, also: "mysqlctl/gtid"},
+	"internal/coded":           {layer: 0},
+	"internal/coded/codes":     {layer: 0, also: "internal/coded"},
+	"mysqlctl/gtid":            {layer: 0},
+	"mysqlctl/option":          {layer: 0},
+	"mysqlctl/ownschema":       {layer: 0},
 
 	// The decision core, and adapters that know neither the core nor each other.
 	"raftfsm":                 {layer: 1},

@@ -35,7 +35,7 @@ var mayKill = []string{
 	"backup/",                                  // copy tools
 	"internal/program/",                        // programs other than mysqld
 	"commands/sandbox/", "commands/sandbox.go", // `ha sandbox kill` and `down`
-	"internal/wire/wiretest/", "backup/s3/s3test/", "mysqlctl/mysqltest/", // tests
+	"internal/wire/wiretest/", "agent/node/nodetest/", "backup/s3/s3test/", "mysqlctl/mysqltest/", // tests
 }
 
 func TestOnlyTheGateKills(t *testing.T) {

@@ -200,7 +200,7 @@ func (c *cluster) check() {
 func TestSeries(t *testing.T) {
 	for i, series := range []string{"8.0", "8.4"} {
 		t.Run(series, func(t *testing.T) {
-			c := up(t, mysqld(t, series), fmt.Sprintf("127.0.%d.0", 74+i), sandbox.Options{Nodes: 3})
+			c := up(t, mysqld(t, series), fmt.Sprintf("127.0.%d.0", 70+i), sandbox.Options{Nodes: 3})
 			old, at := c.healthy().Primary, time.Now()
 			if _, err := c.Kill(old, sandbox.KillMysqld); err != nil {
 				t.Fatal(err)
@@ -298,7 +298,7 @@ func TestUpgradeMySQL(t *testing.T) {
 		t.Skip("it takes minutes: make suite NAME=upgrade-mysql plays it")
 	}
 	from, to := mysqld(t, "8.0"), mysqld(t, "8.4")
-	c := up(t, from, "127.0.76.0", sandbox.Options{Nodes: 3})
+	c := up(t, from, "127.0.72.0", sandbox.Options{Nodes: 3})
 	st := c.healthy()
 	var replicas []string
 	for _, n := range st.Nodes {

@@ -81,7 +81,7 @@ func diskName(delay time.Duration) string {
 
 // The call that syncs the agent's log, and its file.
 const (
-	syncCall   = "l.file.Sync()"
+	syncCall   = "fsutil.Sync(l.file.File)"
 	syncSource = "mysqlctl/binlog/writer.go"
 )
 

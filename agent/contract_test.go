@@ -1,6 +1,6 @@
 // This file plays one story on fake servers and on real ones, so that the fake cannot drift from what it stands for.
 
-package nodetest
+package agent
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 
 	"ha/agent/acks/agentlog"
 	"ha/agent/node/mysqld"
+	"ha/agent/node/nodetest"
 	"ha/agent/node/observer"
 	"ha/internal/polltest"
 	"ha/internal/wire"
@@ -24,6 +25,8 @@ import (
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )
+
+const fakePort = 3306
 
 // subject is a running server, fake or real, that has no replication channel.
 type subject struct {
@@ -47,29 +50,29 @@ func TestContractOfFake(t *testing.T) {
 		t.Run(fmt.Sprint("MariaDB=", mariaDB), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				network := wiretest.New()
-				group := NewGroup(t, network)
+				group := nodetest.NewGroup(t, network)
 				group.MariaDB = mariaDB
 				defer group.Close()
 				c := &contract{T: t, ctx: mysqltest.Ctx(t, 5*time.Minute)}
 				c.a, c.b = c.fake(group, "10.0.0.1"), c.fake(group, "10.0.0.2")
 				c.must(c.a.Primary.OpenWrites(c.ctx))
-				c.witness = c.logConfig("10.0.0.3", mysqlPort, network.Process("10.0.0.3"))
+				c.must(c.a.Accounts.EnsureReplicationAccount(c.ctx, mysqltest.ReplUser, mysqltest.ReplPassword))
+				c.witness = c.logConfig("10.0.0.3", fakePort, network.Process("10.0.0.3"))
 				c.play()
 			})
 		})
 	}
 }
 
-func (c *contract) fake(group *Group, host string) subject {
+func (c *contract) fake(group *nodetest.Group, host string) subject {
 	s := group.Server(filepath.Join(c.TempDir(), "data"), host)
 	c.must(s.Initialize(c.ctx))
 	c.must(s.Start(c.ctx))
-	s.Set(func(s *State) { s.accounts[mysqltest.ReplUser] = account{password: mysqltest.ReplPassword} })
 	insert := func(ctx context.Context, value string) error {
 		_, err := s.Insert(ctx, "row "+value)
 		return err
 	}
-	return subject{Parts(s), mysqlctl.Source{Host: host, Port: mysqlPort, User: mysqltest.ReplUser, Password: mysqltest.ReplPassword}, insert}
+	return subject{nodetest.Parts(s), mysqlctl.Source{Host: host, Port: fakePort, User: mysqltest.ReplUser, Password: mysqltest.ReplPassword}, insert}
 }
 
 //ha:run mysql=test mariadb=ci mysql-8.0=long mysql-9=long mariadb-11.8=long
