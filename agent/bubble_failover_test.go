@@ -15,6 +15,9 @@ import (
 // The coordinator's agent is killed at each step of a failover: after each committed command, before
 // each order and after each answer. The next coordinator must finish the failover promptly, with one
 // primary, no lost row and no unnecessary epoch.
+//
+//ha:run none=ci idle
+//ha:run none=release idle race -test.short
 func TestBubbleCoordinatorDies(t *testing.T) {
 	for _, c := range []struct {
 		name string

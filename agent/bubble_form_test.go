@@ -24,6 +24,10 @@ func formRuns() int {
 
 // Agents always form exactly one cluster that includes them all, whatever their start order, timing and
 // seeds, and despite network partitions (also one-way) and restarts of one or two agents.
+//
+//ha:run none=ci idle -test.short
+//ha:run none=release idle
+//ha:run none=release idle -test.short race
 func TestBubbleForm(t *testing.T) {
 	for seed := range formRuns() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -78,6 +78,9 @@ func (l *inbox) expect(what string, got []notify.Message, want ...string) {
 
 // Agents send one notification for a failover and one for each lasting issue, even if the coordinator
 // dies in between. The last remaining agent reports the loss of the quorum.
+//
+//ha:run none=ci idle
+//ha:run none=release idle race -test.short
 func TestBubbleNotify(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		l := notified(b)

@@ -337,6 +337,8 @@ func readFile(t *testing.T, name string) []byte {
 }
 
 // Transactions that truncation would not undo are kept, and the start shows them.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestTruncateRefusesUnsafeCases(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p := mysqltest.Primary(t, 1, nodes...)

@@ -10,6 +10,8 @@ import (
 )
 
 // A KILL of START REPLICA can deadlock mysqld while its threads are being listed.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestInterruptedStartDoesNotHangTheServer(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]

@@ -57,6 +57,7 @@ func TestCloneStartsAsAnotherServer(t *testing.T) {
 	mustBe(t, err, binlog.ErrUnreadable)
 }
 
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestCloneCanBeCancelled(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	donor, r := mysqltest.Primary(t, 0, nodes[0]), nodes[1]

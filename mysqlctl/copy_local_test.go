@@ -14,6 +14,8 @@ import (
 
 // A copy of a replica under load opens as a server of its own: its rows are those of
 // its GTID set, and nothing of the replication or of the cluster stays in it.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestCloneLocalOfAReplica(t *testing.T) {
 	mysqltest.SkipOnMariaDB(t, "it has no CLONE")
 	nodes := mysqltest.Start(t, 2)

@@ -12,6 +12,8 @@ import (
 
 // A data directory at a mount point may hold lost+found, a home directory, and clones in a hidden
 // directory. mysqld takes none of them for a schema, and recovery ignores the clones' tablespaces.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestDataDirectoryAtAMountPoint(t *testing.T) {
 	c := mysqltest.Config(t, t.TempDir())
 	theirs := filepath.Join(c.DataDir, "lost+found", "#12")

@@ -58,6 +58,8 @@ func refillProblems(st mysqlctl.Status) []mysqlctl.Problem {
 
 // CLONE copies no rows of MEMORY tables, and no sign that there are any. They are refilled at the
 // copy's first start.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestRefillOfACopy(t *testing.T) {
 	mysqltest.SkipOnMariaDB(t, "there is no CLONE")
 	nodes := mysqltest.Start(t, 2)
@@ -85,6 +87,8 @@ func TestRefillOfACopy(t *testing.T) {
 
 // A replica that was restarted has the primary's rows in its MEMORY tables, while these are
 // written to, and goes on applying.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestRefill(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]

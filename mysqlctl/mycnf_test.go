@@ -48,6 +48,8 @@ func TestInitializeReportsFailure(t *testing.T) {
 }
 
 // Relay logs keep their name when the host is renamed: they may hold the only copy of a transaction.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestRelayLogsOfAHostThatWasRenamed(t *testing.T) {
 	c := mysqltest.Config(t, t.TempDir())
 	c.DefaultsFile = filepath.Join(filepath.Dir(c.DataDir), "my.cnf")

@@ -98,6 +98,8 @@ func TestFindProgramFollowsLink(t *testing.T) {
 }
 
 // The statements that follow the user's init_file run, however that file ends. They fill the MEMORY tables.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestStatementsFollowUsersInitFile(t *testing.T) {
 	theirs := filepath.Join(t.TempDir(), "init.sql")
 	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--init-file="+theirs) })...)

@@ -11,6 +11,8 @@ import (
 
 // A shutdown request and its user are detected before mysqld exits, also after log rotation, and so are
 // the unacknowledged commits that it releases.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestAwaitStop(t *testing.T) {
 	mysqltest.SkipOnMariaDB(t, "its shutdown releases no waiting commit, so nothing has to detect it")
 	n := mysqltest.Start(t, 1)[0]

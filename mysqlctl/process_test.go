@@ -209,6 +209,8 @@ func TestAdoptAfterTheAgentDied(t *testing.T) {
 }
 
 // An unmanaged mysqld starts at the same moment and gets the locks. Ours is killed and the other adopted.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestConcurrentStartAdoptsTheOtherMysqld(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	ctx := mysqltest.Ctx(t, 6*enough) // for up to ten starts

@@ -69,6 +69,8 @@ func TestFollowLeavesTheWrongServer(t *testing.T) {
 }
 
 // A replica that takes in one large event over a slow link is not silent.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestLargeEventIsNotSilence(t *testing.T) {
 	nodes := mysqltest.Start(t, 2, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--max-allowed-packet=1G") })
 	a, b := nodes[0], nodes[1]

@@ -111,7 +111,7 @@ func stallingLink(t *testing.T, p *mysqltest.Node) (link mysqlctl.Source, stalle
 
 // The applier is stopped inside a statement that it has received completely.
 //
-//ha:run mysql=test mariadb=ci mysql-9=release
+//ha:run mysql=ci mariadb=ci mysql-9=release
 func TestApplierStoppedInsideChange(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]

@@ -9,6 +9,8 @@ import (
 )
 
 // An applier that was killed while it started can be started again.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestStaleLoadFileIsRemoved(t *testing.T) {
 	mysqltest.SkipOnMariaDB(t, "its applier removes that file itself")
 	nodes := mysqltest.Start(t, 2)

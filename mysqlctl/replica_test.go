@@ -524,6 +524,8 @@ func TestEnsureSchemaAndAccounts(t *testing.T) {
 }
 
 // Relay logs stay short, because the receiver acknowledges nothing while the applier removes one.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestRelayLogsAreShort(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]

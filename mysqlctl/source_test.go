@@ -237,6 +237,8 @@ func TestBarriersWaitConcurrently(t *testing.T) {
 
 // A commit that was flushed before semi-sync was enabled, and ends afterwards, counts as unacknowledged.
 // None of those is left once a barrier has committed.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestUnacknowledgedCommitsPrecedeTheBarrier(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p := mysqltest.Primary(t, 1, nodes...)

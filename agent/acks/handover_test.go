@@ -45,6 +45,8 @@ func TestReceiverEnds(t *testing.T) {
 }
 
 // Neither agent nor mysqld stops acknowledging before the other has caught up.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestHandOverWaitsForTheBacklog(t *testing.T) {
 	r := newRig(t)
 	ctx := mysqltest.Ctx(t, time.Minute)

@@ -400,6 +400,8 @@ func TestNoMysqld(t *testing.T) {
 }
 
 // An interrupted up reports that its processes keep running.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestInterrupt(t *testing.T) {
 	r := newTestSandbox(t, "127.0.48.0")
 	cmd := exec.Command(binary, "sandbox", "up", "--dir", r.dir, "--base-address", r.base)

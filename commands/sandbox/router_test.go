@@ -42,6 +42,8 @@ func routedSession(t *testing.T, s *sandbox.Sandbox) func(statement string) stri
 }
 
 // The sandbox's router keeps a session through a switchover, and stops as its signals say.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestRouter(t *testing.T) {
 	t.Setenv("HA_ROUTER_STOP_TIMEOUT", "10m") // so that no stop below is due to the timeout
 	r := newTestSandbox(t, "127.0.141.0")

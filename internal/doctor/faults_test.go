@@ -327,6 +327,8 @@ var mounts = []struct{ code, kind, options string }{
 }
 
 // Each fault is reported with its code, and the host has no findings before or after it.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release disk
 func TestDoctorFindsInjectedFaults(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
 	p := newTestHost(t, n)
@@ -484,6 +486,8 @@ func TestDoctorFixes(t *testing.T) {
 }
 
 // A source and its replica must have different server_ids.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release disk
 func TestDoctorComparesServerIDs(t *testing.T) {
 	nodes := mysqltest.Start(t, 3)
 	mysqltest.Primary(t, 1, nodes...)

@@ -221,6 +221,8 @@ func (l late) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // A comparison with a lagging replica ends although the table keeps growing, and finds a difference.
+//
+//ha:run mysql=ci mariadb=long mysql-9=release
 func TestCompareGrowingTable(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]

@@ -20,6 +20,9 @@ import (
 //	burst AT N at NODE volatile|lasting
 //
 // An event that occurs in no variant is an error, because the scenario would not be exercised.
+//
+//ha:run none=ci idle
+//ha:run none=release idle race -test.short
 func TestScenarios(t *testing.T) {
 	files, err := filepath.Glob("../testdata/scenarios/*.txt")
 	if err != nil || len(files) < 10 {

@@ -73,7 +73,7 @@ type differential struct {
 	readVariables string
 }
 
-//ha:run mysql=test mariadb=ci mysql-8.0=long mysql-9=long mariadb-11.8=long
+//ha:run mysql=ci mariadb=ci mysql-8.0=long mysql-9=long mariadb-11.8=long
 //ha:run mysql=release mariadb=release -differential.seed=2 -differential.seeds=3 -differential.moves=50
 func TestDifferential(t *testing.T) {
 	servers := startPair(t)

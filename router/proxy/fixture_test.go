@@ -30,6 +30,8 @@ const (
 )
 
 // TestOnServers runs all tests that share a pair of servers.
+//
+//ha:run mysql=ci mariadb=ci mysql-8.0=long mysql-9=long mariadb-11.8=long
 func TestOnServers(t *testing.T) {
 	servers := startPair(t)
 	for _, test := range []struct {
