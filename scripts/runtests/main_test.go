@@ -178,6 +178,31 @@ func TestRecord(t *testing.T) {
 	s.expect("run report", false, "MISSING: ./a none: TestSkips TestAllPartsSkip\n", "MISSING: ./a none LARGE=1: TestLargeSkips")
 }
 
+func TestPassBeforeACrashDoesNotHideWhatItRead(t *testing.T) {
+	const tests = `package c
+import ("os"; "testing")
+func TestPage(t *testing.T) {
+	if text, _ := os.ReadFile("../guide.md"); len(text) > 0 {
+		t.Error("the page is wrong")
+	}
+}
+func TestOther(t *testing.T) { %s }
+`
+	s := newSample(t)
+	s.packages, s.resume = []string{"./c"}, true
+	for _, c := range []struct{ bug, want string }{
+		{`panic("bug")`, "MISSING: ./c none: TestPage\n"},
+		{`os.Exit(1)`, "MISSING: ./c none: TestPage\n"},
+		{`t.Fatal("no crash")`, "1 passed, 1 failed"},
+	} {
+		s.write("c/c_test.go", fmt.Sprintf(tests, c.bug))
+		s.expect("run report", false, c.want)
+	}
+	s.write("c/c_test.go", fmt.Sprintf(tests, ""))
+	s.write("guide.md", "changed")
+	s.expect("run report", false, "the page is wrong")
+}
+
 func TestFailureIsNotRetriedAway(t *testing.T) {
 	r := run{pkg: ".", test: "TestA", server: noServer}
 	rec := &record{module: &module{tests: map[string]*testPackage{".": {}}}, compiled: map[string]string{".": "same"}}

@@ -85,14 +85,15 @@ func (t *testEvents) add(e event) {
 }
 
 // parse reads the events of a process. failure is the error of its exit, which fails the tests that were running, or
-// else all. A test that has not begun gets no result. After an interruption only failures count, because the process has
-// not listed the files that it has read.
+// else all. A test that has not begun gets no result. After an interruption or a crash only failures count, because the
+// process has not listed the files that it has read.
 func (o *outcome) parse(j job, events []byte, failure error) error {
 	tests := map[string]*testEvents{}
 	for _, r := range j {
 		tests[r.test] = new(testEvents)
 	}
 	var lines []event
+	crashed := failure != nil // unless it has printed its overall verdict
 	for line := range bytes.Lines(events) {
 		var e event
 		if err := json.Unmarshal(line, &e); err != nil {
@@ -101,6 +102,9 @@ func (o *outcome) parse(j job, events []byte, failure error) error {
 		name, _, _ := strings.Cut(e.Test, "/")
 		if t := tests[name]; t != nil {
 			t.add(e)
+		}
+		if e.Test == "" && (e.Output == "PASS\n" || e.Output == "FAIL\n") {
+			crashed = false
 		}
 		lines = append(lines, event{Test: name, Output: e.Output})
 	}
@@ -112,7 +116,7 @@ func (o *outcome) parse(j job, events []byte, failure error) error {
 			continue
 		case t.Action == "run", failure != nil && !blamed:
 			t.Action, t.message = failed, fmt.Sprint("its process has ended early or failed: ", failure)
-		case t.Action == "":
+		case t.Action == "", crashed && t.Action != failed:
 			continue
 		case t.Action == passed && t.subtests && !t.subtestsRan:
 			t.Action = skipped
