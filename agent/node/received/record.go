@@ -10,8 +10,9 @@ type record struct {
 	Epoch  uint64   `json:"epoch"`
 	Server string   `json:"server"` // empty if an earlier record was damaged
 	Set    gtid.Set `json:"set"`
-	// Source is the UUID of the source to which mysqld has been connected in this epoch.
-	Source string `json:"source,omitempty"`
+	// Source is the UUID of the last source to which mysqld was connected, and SourceEpoch is when.
+	Source      string `json:"source,omitempty"`
+	SourceEpoch uint64 `json:"source_epoch,omitempty"`
 	// Relay is the newest relay log, for as long as mysqld may acknowledge more than Set.
 	Relay relayLog `json:"relay,omitzero"`
 	// Incomplete means that mysqld may have acknowledged and discarded transactions that are not in Set.
@@ -32,12 +33,13 @@ func (r *record) describes(epoch uint64, server string) bool {
 func (r *record) add(epoch uint64, st mysqlctl.Status) {
 	c := st.Replica
 	hasNewSource := c != nil && c.IOState == "Yes" && c.SourceUUID != r.Source
-	if !r.describes(epoch, st.ServerUUID) || epoch != r.Epoch && hasNewSource {
+	isOfEarlierEpoch := epoch != r.Epoch || r.Source != "" && epoch != r.SourceEpoch
+	if !r.describes(epoch, st.ServerUUID) || isOfEarlierEpoch && hasNewSource {
 		*r = record{}
 	}
 	r.Epoch, r.Server = epoch, st.ServerUUID
 	if c != nil && c.IOState == "Yes" {
-		r.Source = c.SourceUUID
+		r.Source, r.SourceEpoch = c.SourceUUID, epoch
 	}
 	acks := st.ReplicaAckWanted && !st.OnlyAgentAcks
 	ackedUntilNow := r.Relay.Path != ""
@@ -51,6 +53,6 @@ func (r *record) supersedes(saved record) bool {
 	if r.Relay != saved.Relay || r.Incomplete != saved.Incomplete {
 		return true
 	}
-	moved := r.Epoch != saved.Epoch || r.Server != saved.Server || r.Source != saved.Source
+	moved := r.Epoch != saved.Epoch || r.Server != saved.Server || r.Source != saved.Source || r.SourceEpoch != saved.SourceEpoch
 	return moved && r.Relay.Path != ""
 }

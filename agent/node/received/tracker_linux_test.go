@@ -167,3 +167,21 @@ func TestReleasedFormat(t *testing.T) {
 	}
 	newRig(t, dir).expect(upTo(9), false)
 }
+
+// An acker misses the seal of epoch 3, and is ordered to discard rows that no client saw committed.
+func TestDiscardedRowsOfClosedEpochAreForgotten(t *testing.T) {
+	const a, b = "aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa", "bbbbbbbb-bbbb-bbbb-bbbb-bbbbbbbbbbbb"
+	r := newRig(t, t.TempDir())
+	poll := func(epoch uint64, io, source, executed, received string) {
+		r.Observe(epoch, 0, mysqlctl.Status{ServerUUID: "c", ReplicaAckWanted: true, Executed: gtid.MustParse(executed),
+			Received: gtid.MustParse(received), Replica: &mysqlctl.ReplicaStatus{IOState: io, SourceUUID: source}})
+	}
+	poll(3, "Yes", a, a+":1-10", a+":1-50")
+	poll(4, "Connecting", a, a+":1-10", a+":1-50") // the order to follow b is stored
+	poll(4, "Yes", b, a+":1-10,"+b+":1", b+":1")
+	poll(4, "Yes", a, a+":1-10,"+b+":1", b+":1") // a was truncated, and is the target of a switchover
+	poll(5, "Yes", a, a+":1-11,"+b+":1", a+":11")
+	if lost, _ := r.Lost(5, 0, mysqlctl.Position{ServerUUID: "c", Executed: gtid.MustParse(a + ":1-11," + b + ":1")}); !lost.IsEmpty() {
+		t.Errorf("the seal of epoch 5 requires %s", lost)
+	}
+}
