@@ -93,7 +93,14 @@ while (($#)); do
 	--idle) idle=1 ;;
 	--check) check=1 ;;
 	--record) record=$2 && shift ;;
-	--minutes) export HA_TEST_UNTIL=${HA_TEST_UNTIL:-$(($(date +%s) + 60 * $2))} && shift ;;
+	--minutes)
+		if [[ ! ${2:-} =~ ^[1-9][0-9]*$ ]]; then
+			echo "BUDGET (--minutes) takes whole minutes, such as 120, and not '${2:-}'" >&2
+			exit 2
+		fi
+		export HA_TEST_UNTIL=${HA_TEST_UNTIL:-$(($(date +%s) + 60 * $2))}
+		shift
+		;;
 	./*) packages+=("$1") ;;
 	*) flags+=("$1") ;;
 	esac
