@@ -189,11 +189,12 @@ func (d failoverPlanner) beingReplaced(x sealed) bool {
 	return x.m.ID == d.s.Primary && d.s.Request != nil && d.s.Request.Kind == RequestFailover
 }
 
-// diskUnhealthy reports whether x has a disk problem that has caused this failover, or has lasted long enough to cause one.
+// diskUnhealthy reports whether x has a disk problem that has lasted long enough to cause a failover. Any counts if
+// a disk has caused this one.
 func (d failoverPlanner) diskUnhealthy(x sealed) bool {
 	problem, found := diskProblem(d.v.Node(x.m.ID).Report)
-	isCause := x.m.ID == d.s.Primary && DecodeCause(d.s.Cause, d.s.Why) == CauseDisk
-	return found && (isCause || problem.For >= d.hungAfter(x.m.ID))
+	causedByDisk := DecodeCause(d.s.Cause, d.s.Why) == CauseDisk
+	return found && (causedByDisk || problem.For >= d.hungAfter(x.m.ID))
 }
 
 // promotionFailed reports whether x could not be promoted in this epoch, so that another candidate should be

@@ -3,8 +3,6 @@ package raftfsm
 import (
 	"slices"
 	"time"
-
-	"ha/internal/coded"
 )
 
 // coolDown returns how much longer a failover must wait because the primary was promoted only recently. It
@@ -35,7 +33,7 @@ func (d failoverPlanner) detectFailure(p *NodeView) (why reason, dead bool) {
 		case r.Mysqld == MysqldRunning && r.SuperReadOnly && !r.Stale && r.Token.Epoch == d.s.Epoch && d.v.PhaseAge > d.s.Policy.DeadAfter:
 			return fenced(name), true
 		}
-		return d.diskFailure(r), false
+		return d.diskFailure(p), false
 	}
 	if p.Age <= d.s.Policy.DeadAfter {
 		return reason{}, false
@@ -52,51 +50,6 @@ func (d failoverPlanner) detectFailure(p *NodeView) (why reason, dead bool) {
 	d.explain("the agent of %s is not reporting, but replicas still receive from its mysqld", name)
 	d.recheck(retryStep)
 	return reason{}, false
-}
-
-// DiskProblems are the codes of disk problems. If one of them persists on the primary, the primary is replaced
-// by a member with a healthy disk.
-var DiskProblems = []string{coded.CodeDiskFull, coded.CodeReadOnlyFS, coded.CodeDiskStall, coded.CodeDiskWait}
-
-func diskProblem(r *Report) (Problem, bool) {
-	if r == nil {
-		return Problem{}, false
-	}
-	return find(r.Problems, func(p Problem) bool { return slices.Contains(DiskProblems, p.Code) })
-}
-
-// refusesWrites reports whether a disk problem makes writes fail. A commit that meets it does not recover as from a
-// stall: mysqld either sleeps for a minute, or prints a stack trace and aborts.
-func refusesWrites(p Problem) bool {
-	return p.Code == coded.CodeDiskFull || p.Code == coded.CodeReadOnlyFS || p.Code == coded.CodeDiskWait
-}
-
-// refusedWriteSooner is how many times sooner than hung_after a primary is replaced if its commits wait on such a disk.
-const refusedWriteSooner = 30
-
-// diskFailure returns a reason if the primary's disk has been full, read-only or stalled for too long.
-func (d failoverPlanner) diskFailure(r *Report) reason {
-	problem, found := diskProblem(r)
-	restartHelps := problem.Code == coded.CodeDiskWait
-	patience := d.hungAfter(d.s.Primary)
-	lasts := problem.For >= patience
-	stopsCommits := refusesWrites(problem) && r.WaitingFor >= patience/refusedWriteSooner
-	if !found || !lasts && !stopsCommits || !restartHelps && !d.closable() {
-		return reason{}
-	}
-	if restartHelps || d.hasHealthySuccessor() {
-		return diskFailed(d.name(d.s.Primary), problem.Code)
-	}
-	d.explain("the disk of %s is unhealthy (%s), and no other member could take over", d.name(d.s.Primary), problem.Code)
-	return reason{}
-}
-
-// hasHealthySuccessor reports whether a member with a healthy disk could take over.
-func (d failoverPlanner) hasHealthySuccessor() bool {
-	return slices.ContainsFunc(d.s.DataMembers(), func(m Member) bool {
-		_, unhealthy := diskProblem(d.v.Node(m.ID).Report)
-		return m.ID != d.s.Primary && d.checkTarget(m.ID).Code == "" && !unhealthy
-	})
 }
 
 // A host that has lost power or is frozen is silent, but so is a busy host for a moment. It counts as lost

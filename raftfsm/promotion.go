@@ -63,7 +63,7 @@ func (d *decider) abortReason(p *NodeView) reason {
 		return reason{CausePromotionFailed, name + " could not be promoted" + lastError(o)}
 	}
 	if d.fresh(p) && p.Report.Token.Epoch == d.s.Epoch {
-		return d.failover.diskFailure(p.Report)
+		return d.failover.diskFailure(p)
 	}
 	return reason{}
 }

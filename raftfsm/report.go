@@ -45,6 +45,9 @@ type Report struct {
 	// UnwritableFor is how long a server that accepted writes has been unable to commit them. It is 0 on a replica,
 	// and if the agent has never seen the server writable. Only the measurement of outages uses it.
 	UnwritableFor time.Duration `json:"unwritable_for,omitempty"`
+	// DiskProbeAge is how long ago the last finished probe of mysqld's disk began. It is 0 if there has been none, and
+	// before release 0.5.0.
+	DiskProbeAge time.Duration `json:"disk_probe_age,omitempty"`
 	// ClusterOnDisk is the ID of the cluster that the server's data belong to, or "" if they belong to none.
 	ClusterOnDisk string `json:"cluster_on_disk,omitempty"`
 

@@ -29,11 +29,11 @@ func (o *Observer) RunDiskProbes(ctx context.Context) error {
 	var executed gtid.Set
 	var probed time.Duration
 	for ctx.Err() == nil {
-		stalled := false
+		requested := false
 		select {
-		case <-time.After(wait.About(o.probePause())):
-		case <-o.commitsStalled:
-			stalled = true
+		case <-time.After(wait.About(ProbeEvery)):
+		case <-o.probeNow:
+			requested = true
 		case <-ctx.Done():
 			continue
 		}
@@ -41,7 +41,7 @@ func (o *Observer) RunDiskProbes(ctx context.Context) error {
 			continue
 		}
 		o.mu.Lock()
-		busy := !stalled && o.disk == nil && !o.status.Executed.Equal(executed)
+		busy := !requested && o.disk == nil && !o.status.Executed.Equal(executed)
 		executed = o.status.Executed
 		o.mu.Unlock()
 		if busy && o.clock.Boottime()-probed < busyProbeEvery && o.md.Monitor.SyncTime() > 0 {
@@ -54,31 +54,22 @@ func (o *Observer) RunDiskProbes(ctx context.Context) error {
 		problem := diskProblem(err)
 		o.mu.Lock()
 		before := o.disk
-		o.disk = problem
+		o.disk, o.probedAt = problem, probed
 		if before == nil {
 			o.diskAt = o.clock.Boottime()
 		}
 		o.mu.Unlock()
-		if (before == nil) != (problem == nil) || before != nil && before.Code != problem.Code {
-			if problem != nil {
-				o.log.Warn("mysqld's disk is unhealthy", "code", problem.Code, "err", err)
-			} else {
-				o.log.Info("mysqld's disk is healthy again")
-			}
+		changed := (before == nil) != (problem == nil) || before != nil && before.Code != problem.Code
+		if changed && problem != nil {
+			o.log.Warn("mysqld's disk is unhealthy", "code", problem.Code, "err", err)
+		} else if changed {
+			o.log.Info("mysqld's disk is healthy again")
+		}
+		if changed || requested {
 			o.Trigger()
 		}
 	}
 	return ctx.Err()
-}
-
-// probePause is short after a disk has become full, so that a failover does not act on a problem that has ended.
-func (o *Observer) probePause() time.Duration {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.disk != nil && o.disk.Code == coded.CodeDiskFull && o.clock.Boottime()-o.diskAt < ProbeEvery {
-		return Heartbeat
-	}
-	return ProbeEvery
 }
 
 // noticeStall asks for a probe if commits wait and none has completed since the last poll. The caller holds o.mu.
@@ -86,7 +77,7 @@ func (o *Observer) noticeStall(st *mysqlctl.Status, now time.Duration) {
 	stalled := st.WaitingFor >= probeWhenStalled && st.Source.YesTx == o.status.Source.YesTx
 	if stalled && now-o.stalledAt >= stalledProbeEvery {
 		o.stalledAt = now
-		wait.Signal(o.commitsStalled)
+		wait.Signal(o.probeNow)
 	}
 }
 

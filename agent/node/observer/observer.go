@@ -92,8 +92,8 @@ type Observer struct {
 
 	checks  checks
 	trigger chan struct{} // send a report now
-	// commitsStalled asks for a probe of the disk.
-	commitsStalled chan struct{}
+	// probeNow asks for a probe of the disk.
+	probeNow chan struct{}
 	// writable is the time until which the agent itself kept a replica writable. Earlier polls do not fence it.
 	writable atomic.Int64
 
@@ -124,6 +124,7 @@ type Observer struct {
 	applierErrAt   time.Duration // when that error was last seen
 	disk           *raftfsm.Problem
 	diskAt         time.Duration // when the disk problem was first seen
+	probedAt       time.Duration // when the last finished probe of the disk began
 	stalledAt      time.Duration // when waiting commits last caused a probe of the disk
 	acks           ackMeter
 	progress       receiving
@@ -147,8 +148,8 @@ type Observer struct {
 // New returns an observer that has not polled yet.
 func New(cfg Config) *Observer {
 	return &Observer{cfg: cfg, md: cfg.Server, tokens: cfg.Tokens, sup: cfg.Supervisor, fence: cfg.Fence, clock: cfg.Clock, log: cfg.Log,
-		commitsStalled: make(chan struct{}, 1),
-		trigger:        make(chan struct{}, 1), next: make(chan struct{}), ask: make(chan struct{}, 1), slots: make(chan struct{}, maxSends)}
+		probeNow: make(chan struct{}, 1),
+		trigger:  make(chan struct{}, 1), next: make(chan struct{}), ask: make(chan struct{}, 1), slots: make(chan struct{}, maxSends)}
 }
 
 // Invalidate drops the results of earlier polls. Call it when the mysqld process or its data have changed.

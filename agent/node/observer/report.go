@@ -36,10 +36,14 @@ func (o *Observer) sourceSilent() bool {
 const AlertFor = time.Second
 
 // Alert makes the observer poll and report at once, and keep reporting at the full rate for AlertFor.
-// The coordinator asks for this when it has lost contact with a node.
+// The coordinator asks for this when it has lost contact with a node, or needs to know about a disk. The disk is
+// therefore probed too, unless that would delay the commits of a healthy primary.
 func (o *Observer) Alert() {
 	o.mu.Lock()
 	o.alert = o.clock.Boottime() + AlertFor
+	if o.status.SuperReadOnly || o.disk != nil {
+		wait.Signal(o.probeNow)
+	}
 	o.mu.Unlock()
 	o.Trigger()
 }
@@ -246,6 +250,9 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 		o.cfg.FillWitness(&r)
 	}
 	classifyErrors(&r)
+	if o.probedAt > 0 {
+		r.DiskProbeAge = max(now-o.probedAt, 1)
+	}
 	if o.disk != nil {
 		problem := *o.disk
 		problem.For = now - max(o.diskAt, o.resumed)
