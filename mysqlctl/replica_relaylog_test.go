@@ -213,6 +213,8 @@ func TestRelayLogWithTwoDomainsIsApplied(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
+	// ha's own applier keeps the order of all domains, but that of a user may not.
+	r.Exec("STOP SLAVE", "SET GLOBAL slave_parallel_threads = 4", "SET GLOBAL slave_parallel_mode = conservative", "START SLAVE")
 	p.Exec("CREATE TABLE app.other (id INT PRIMARY KEY)")
 	mysqltest.CaughtUp(t, p, r)
 	lock, err := r.Root.Conn(ctx)

@@ -39,6 +39,8 @@ type cellNode struct {
 	stop func()
 	mu   sync.Mutex
 	last raftfsm.Report
+
+	inMaintenance atomic.Bool
 }
 
 func newCell(t *testing.T, count int, edit ...func(*mysqlctl.Config)) *cell {
@@ -49,7 +51,7 @@ func newCell(t *testing.T, count int, edit ...func(*mysqlctl.Config)) *cell {
 		m := &cellNode{Node: server, cell: c}
 		m.cfg = Config{ID: raftfsm.NodeID(fmt.Sprintf("n%d", i)), DataDir: t.TempDir(), RuntimeDir: t.TempDir(),
 			Mysqld: mysqld.Of(server.Server), MysqlDir: server.Config.DataDir, StartTimeout: time.Minute,
-			Cluster: func() string { return "c1" }, Send: m.send,
+			Cluster: func() string { return "c1" }, Send: m.send, InMaintenance: m.inMaintenance.Load,
 			Log: slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", i)}
 		c.nodes = append(c.nodes, m)
 	}

@@ -374,8 +374,8 @@ func TestRealReplicaKeepsItsBinlogShort(t *testing.T) {
 	}
 }
 
-// MariaDB reports a transaction once the applier has logged it, so a failover may find nothing left to apply. The commit
-// can follow much later: on a slow disk, or, as here, if it waits for an acknowledgement.
+// MariaDB shows the GTID of a transaction once the applier has logged it. The commit can follow much later: on a slow
+// disk, or, as here, if it waits for an acknowledgement.
 //
 //ha:run mariadb=ci mariadb-11.8=release
 func TestRealPromotionWaitsForTheLastCommit(t *testing.T) {
@@ -389,19 +389,29 @@ func TestRealPromotionWaitsForTheLastCommit(t *testing.T) {
 	a.Exec("CREATE TABLE app.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2000) NOT NULL)")
 	b.must(raftfsm.Order{Op: raftfsm.OpFollow, Source: a.source()})
 	mysqltest.CaughtUp(t, a.Node, b.Node)
+	b.inMaintenance.Store(true) // otherwise the node may turn that off before the promotion
 	b.Exec("SET GLOBAL rpl_semi_sync_master_enabled = ON")
 	if err := a.Insert(ctx, "last"); err != nil {
 		t.Fatal(err)
 	}
 	last := a.MustStatus().Executed
-	polltest.Eventually(t, 10*time.Second, "the row is logged", func() bool { return b.MustStatus().Executed.Contains(last) })
-	b.must(raftfsm.Order{Op: raftfsm.OpSeal})
+	logged := a.Value("SELECT @@gtid_binlog_pos")
+	polltest.Eventually(t, 10*time.Second, "the row is logged", func() bool { return b.Value("SELECT @@gtid_binlog_pos") == logged })
+	if sealed := b.must(raftfsm.Order{Op: raftfsm.OpSeal}); sealed.Executed.Contains(last) || !sealed.Position().Contains(last) {
+		t.Errorf("%s must count as received, and not as executed: %+v", last, sealed)
+	}
 
-	c.mu.Lock()
-	c.epoch, c.primary = c.epoch+1, b.cfg.ID
-	c.mu.Unlock()
 	promoted := make(chan raftfsm.Answer, 1)
-	go func() { promoted <- b.order(raftfsm.Order{Op: raftfsm.OpPromote, K: 1}) }()
+	go func() {
+		answer := b.order(raftfsm.Order{Op: raftfsm.OpPrepare})
+		if answer.OK {
+			c.mu.Lock()
+			c.epoch, c.primary = c.epoch+1, b.cfg.ID
+			c.mu.Unlock()
+			answer = b.order(raftfsm.Order{Op: raftfsm.OpPromote, K: 1})
+		}
+		promoted <- answer
+	}()
 	time.Sleep(1500 * time.Millisecond)
 	if !b.MustStatus().ReadOnly {
 		t.Errorf("the new primary accepts writes, and shows %s of 1 rows", b.Value("SELECT COUNT(*) FROM app.t"))

@@ -15,7 +15,7 @@ func TestServerReadsItsGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := mysqltest.Start(t, 1, func(c *mysqlctl.Config) { c.DefaultsFile = path })[0]
-	query := mysqltest.ByFlavor(t, "SELECT @@key_buffer_size = 16 << 20", "SELECT @@expire_logs_days = 10")
+	query := mysqltest.ByFlavor(t, "SELECT @@key_buffer_size = 16 << 20", "SELECT @@character_set_server = 'utf8mb4'")
 	if got := n.Value(query + " AND @@global.wait_timeout = 77"); got != "1" {
 		t.Errorf("%s: %s", query, got)
 	}
