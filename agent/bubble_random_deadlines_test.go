@@ -5,6 +5,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -60,11 +61,20 @@ var deadlines = []deadline{
 	}},
 }
 
+// agentUpgrade is what an upgrade of ha does to a cluster of three data hosts.
+var agentUpgrade = deadline{"each agent is killed and restarted in turn", 200 * time.Millisecond, false, func(h *history, _ *bubbleHost) {
+	for _, host := range h.members {
+		h.killAgent(host)
+		h.boot(host)
+		h.pass(2 * time.Second)
+	}
+}}
+
 func TestBubbleDeadlines(t *testing.T) {
 	for seed, flavor := range []string{"MariaDB", "MySQL"} {
 		t.Run(flavor, func(t *testing.T) {
 			inHistory(t, seed, clusterShapes[0], func(h *history) {
-				for _, d := range deadlines {
+				for _, d := range append(slices.Clone(deadlines), agentUpgrade) {
 					h.t.Logf("%s: %v", d.name, h.measure(d))
 				}
 			})

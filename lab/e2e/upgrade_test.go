@@ -35,7 +35,8 @@ func TestUpgradeFromThirdRelease(t *testing.T) { testUpgrade(t, thirdRelease) }
 func TestUpgradeFromLastRelease(t *testing.T) { testUpgrade(t, lastRelease) }
 
 // testUpgrade upgrades a cluster agent by agent under load, rolls back halfway, and upgrades in the
-// opposite order. Clients are not affected, and new features activate only once all agents have them.
+// opposite order. The primary stays, clients get no error, and new features activate only once all agents have them.
+// TestBubbleDeadlines in package agent checks how long clients wait.
 func testUpgrade(t *testing.T, release string) {
 	mysqltest.Mysqld(t)
 	early := release == firstRelease || release == secondRelease
@@ -57,14 +58,15 @@ func testUpgrade(t *testing.T, release string) {
 	if !early { // those have no router
 		checkRouters = e.keepRouters()
 	}
-	calm := e.calm(2 * time.Second)
 	exchange := func(node, binary, what string) {
 		t.Helper()
 		e.Binary = binary
 		at := time.Now()
 		e.kill(node, sandbox.KillAgent)
 		e.start(node)
-		calm.unnoticed(what+" "+node, at)
+		restarted := len(e.load.Acks())
+		e.eventually(30*time.Second, "commits go on", func() (bool, string) { return len(e.load.Acks()) > restarted+100, "" })
+		e.Logf("%s %s: longest gap %v", what, node, load.Gap(e.load.Acks(), at, time.Now()).Round(time.Millisecond))
 		if now := e.healthy(); now.Epoch != first.Epoch || now.Primary != first.Primary {
 			t.Fatalf("%s %s: epoch %d with %s became %d with %s", what, node, first.Epoch, first.Primary, now.Epoch, now.Primary)
 		}
@@ -96,7 +98,6 @@ func testUpgrade(t *testing.T, release string) {
 		}
 		exchange(n, today, "upgrading")
 	}
-	calm.nothing()
 	e.eventually(40*time.Second, "what is new in force", func() (bool, string) { return e.inForce(), "" })
 	checkRouters()
 	e.check()
@@ -133,9 +134,9 @@ func (e *e2e) inForce() bool {
 // calm compares client waits during an event that should be invisible with those in quiet periods,
 // because the machine is shared and its disk latency varies.
 type calm struct {
-	e           *e2e
-	stretch     time.Duration
-	with, quiet []time.Duration // the longest gap of each stretch
+	e       *e2e
+	stretch time.Duration
+	quiet   []time.Duration // the longest gap of each stretch
 }
 
 // calm starts by measuring a quiet period.
@@ -165,30 +166,15 @@ func (c *calm) beside() time.Duration {
 	return c.from(time.Now())
 }
 
-// unnoticed fails if the event at the given time stalled clients. A single gap is weak evidence,
-// since the disk causes some too; [calm.nothing] checks them all together.
+// unnoticed fails if the event at the given time stalled clients. The disk causes gaps too, so the bound is wide.
 func (c *calm) unnoticed(what string, at time.Time) {
 	c.e.Helper()
 	gap := c.from(at)
-	c.with, c.quiet = append(c.with, gap), append(c.quiet, c.beside())
+	c.quiet = append(c.quiet, c.beside())
 	c.e.Logf("%s: longest gap %v (without: %v)", what, gap.Round(time.Millisecond), c.quiet[len(c.quiet)-1].Round(time.Millisecond))
 	if bound := max(time.Second, 3*slices.Max(c.quiet)); gap > bound {
 		c.e.Errorf("%s: clients waited %v, more than %v", what, gap, bound)
 	}
-}
-
-// nothing fails if the events' median gap exceeds the quiet median by both 50 ms and 50%.
-func (c *calm) nothing() {
-	c.e.Helper()
-	with, quiet := median(c.with), median(c.quiet)
-	c.e.Logf("median of %d longest gaps: %v (without: %v)", len(c.with), with.Round(time.Millisecond), quiet.Round(time.Millisecond))
-	if bound := max(50*time.Millisecond, quiet*3/2); with > bound {
-		c.e.Errorf("clients usually waited %v, more than %v", with, bound)
-	}
-}
-
-func median(of []time.Duration) time.Duration {
-	return slices.Sorted(slices.Values(of))[len(of)/2]
 }
 
 // systemd must restart a crashed agent. Exit codes 2 and 3 prevent a restart, and Go's default
