@@ -34,6 +34,7 @@ func withCnf(t *testing.T, text string) (n *mysqltest.Node, logs string, rewrite
 // byHand starts mysqld without ha and returns a function that kills it.
 func byHand(t *testing.T, n *mysqltest.Node, more ...string) (kill func()) {
 	t.Helper()
+	mysqltest.SkipOnMariaDB(t, "the unmanaged server has MySQL's options; lab/takeover covers MariaDB")
 	c := n.Config
 	args := append([]string{"--defaults-file=" + c.DefaultsFile, "--user=root", "--datadir=" + c.DataDir, "--socket=" + c.Socket, "--pid-file=" + c.PidFile,
 		"--log-error=" + c.LogFile, "--skip-networking", "--mysqlx=OFF", "--server-id=77", "--gtid-mode=ON", "--enforce-gtid-consistency=ON"}, more...)
