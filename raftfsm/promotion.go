@@ -34,6 +34,9 @@ func (d *decider) open() {
 	if p.Report != nil && p.Report.Token.Epoch == d.s.Epoch && d.acks.addAcker(p) {
 		return // members outside the initial ack set may be the first to attach
 	}
+	if len(d.attached()) < d.s.K && d.membership.recordUUIDs() {
+		return // a new member needs its server_uuid on record before it can enter the ack set
+	}
 	d.accounts.reconcile(p) // an acker's account may still be locked on this server from an earlier epoch
 	if okAnswer(d.send(Order{To: d.s.Primary, Op: OpBarrier, Allowed: uuids(d.s.Ackers)})) == nil {
 		d.explain("waiting for the first acknowledged row of epoch %d on %s%s", d.s.Epoch, d.name(d.s.Primary), lastError(p.lastOrder(OpBarrier)))

@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"ha/mysqlctl/gtid"
 )
@@ -21,5 +22,27 @@ func TestAckerWithRowsOfTheNewPrimaryIsOrderedToAcknowledge(t *testing.T) {
 		if got := slices.ContainsFunc(Decide(s, v).Do, acknowledge); got != want {
 			t.Errorf("with a transaction of %s beyond the floor: ordered to acknowledge: %v", uuid, got)
 		}
+	}
+}
+
+// Under the strict policy, a host that has just joined may be the only one that can let the promotion end.
+func TestNewMemberIsRecordedWhileThePromotionWaitsForAnAcker(t *testing.T) {
+	s, v := healthyThree(t)
+	s.Policy.Availability = Strict
+	s.Phase, s.K, s.Floor = PhasePromote, 1, v.Node("a").Report.Executed
+	s.Ackers = []Acker{{Node: "b", ServerUUID: uuidB}}
+	primary := v.Node("a").Report
+	primary.SourceOn, primary.WaitFor, primary.Attached = true, 1, nil
+	v.Node("b").Detached = time.Minute
+	mutation{&s}.updateMember("c", func(m *Member) { m.ServerUUID = "" })
+	for _, o := range Decide(s, v).Do {
+		if o.Op == OpPromote {
+			v.Node("a").Orders = []OrderView{{Order: o, Answer: &Answer{OK: true}}}
+		}
+	}
+
+	records := func(c Command) bool { return c.Kind == CmdMember && c.Member.ServerUUID == uuidC }
+	if decision := Decide(s, v); !slices.ContainsFunc(decision.Commit, records) {
+		t.Errorf("the server_uuid of the new member is not recorded: %+v", decision)
 	}
 }
