@@ -120,7 +120,7 @@ func TestNewServerRestrictsRoot(t *testing.T) {
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
 	a := &Agent{sys: realHost(log), cfg: config.Config{DataDir: filepath.Join(dir, "ha"), MySQL: config.MySQL{
 		Mysqld: binary, DataDir: filepath.Join(dir, "new/mysql"), Host: "127.0.3.250", Port: 23306,
-		Options: []string{"--innodb-buffer-pool-size=32M", "--loose-innodb-redo-log-capacity=16M", "--skip-networking", "--log-bin=mysql-bin", "--gtid-mode=ON", "--enforce-gtid-consistency=ON"}}}}
+		Options: []string{"--innodb-buffer-pool-size=32M", "--loose-innodb-redo-log-capacity=16M", "--skip-networking", "--log-bin=mysql-bin", "--loose-gtid-mode=ON", "--loose-enforce-gtid-consistency=ON"}}}}
 	a.cfg.SetDefaults()
 	if a.cfg.MySQL.User != config.DefaultMySQLUser {
 		t.Fatalf("a new server would run as %s", a.cfg.MySQL.User)

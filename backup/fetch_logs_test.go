@@ -26,6 +26,9 @@ import (
 func encryptedArchive(t *testing.T, to crypt.Recipients) (dir string, after []gtid.Set) {
 	n, dir := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...), t.TempDir()
 	all := gtid.MustParse(n.MustStatus().Executed.UUIDs()[0] + ":1-9999")
+	if mysqltest.OnMariaDB(t) {
+		all = gtid.MustParse("0-" + n.Value("SELECT @@server_id") + "-9999")
+	}
 	a := archive.New(archive.Config{Dir: dir, Spool: t.TempDir(), Recipients: to, Interval: time.Second, Source: n.Binlogs, Log: slog.New(slog.DiscardHandler),
 		Safe: func() (gtid.Set, bool, <-chan struct{}) { return all, true, nil }})
 	ctx, cancel := context.WithCancel(t.Context())

@@ -104,6 +104,7 @@ func TestOutsideLogAfterTakeover(t *testing.T) {
 // Data that an earlier release has run keep their log in the data directory even if my.cnf names an
 // older one, unless an operator has since started them without ha.
 func TestLogLocationAfterUpgrade(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "the unmanaged server has MySQL's options; lab/takeover covers MariaDB")
 	n, logs, rewrite := withCnf(t, "plugin_load_add = semisync_source.so")
 	must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
 	n.Exec("SET GLOBAL super_read_only = OFF", "CREATE TABLE app.before (id INT PRIMARY KEY)")
@@ -189,8 +190,11 @@ func TestInvalidLogLocation(t *testing.T) {
 	}
 	rewrite("log_bin = @LOGS@/bin\nserver_id = 2")
 	must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
-	if got := n.Value("SELECT CONCAT(@@log_bin_basename, ' ', @@server_id)"); got != logs+"/bin 2" {
-		t.Errorf("its log and server_id are %s", got)
+	if got := n.Value("SELECT @@log_bin_basename"); got != logs+"/bin" {
+		t.Errorf("its log is %s", got)
+	}
+	if got := n.Value("SELECT @@server_id"); got != "2" && !mysqltest.OnMariaDB(t) { // there, ha chooses the ID
+		t.Errorf("its server_id is %s", got)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 // STOP REPLICA ignores KILL while a worker is busy. What it could undo waits for it, also in the
 // next agent, and a seal or a fence does not.
 func TestAbandonedStatement(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "the agent kills an applier that waits for a lock")
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)

@@ -19,6 +19,7 @@ import (
 // A clone next to the old data, as in a rebuild, starts as a separate server with all the rows and
 // no history in its binary log.
 func TestCloneStartsAsAnotherServer(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "there is no CLONE")
 	nodes := mysqltest.Start(t, 2, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--max-allowed-packet=1M") })
 	donor, r := mysqltest.Primary(t, 0, nodes[0]), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)
@@ -57,8 +58,9 @@ func TestCloneStartsAsAnotherServer(t *testing.T) {
 	mustBe(t, err, binlog.ErrUnreadable)
 }
 
-//ha:run mysql=ci mariadb=long mysql-9=release
+//ha:run mysql=ci mysql-9=release
 func TestCloneCanBeCancelled(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "there is no CLONE")
 	nodes := mysqltest.Start(t, 2)
 	donor, r := mysqltest.Primary(t, 0, nodes[0]), nodes[1]
 	long := mysqltest.Ctx(t, time.Minute)
@@ -94,6 +96,7 @@ func TestCloneCanBeCancelled(t *testing.T) {
 
 // A donor's refusal is classified by error number, whatever the language of its messages.
 func TestCloneClassifiesRefusals(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "there is no CLONE")
 	nodes := mysqltest.Start(t, 2)
 	donor, r := mysqltest.Primary(t, 0, nodes[0]), nodes[1]
 	ctx := mysqltest.Ctx(t, time.Minute)

@@ -78,6 +78,7 @@ func TestCloneLocalOfAReplica(t *testing.T) {
 }
 
 func testCloneLocalCanBeCancelled(t *testing.T, n, _ *mysqltest.Node) {
+	mysqltest.SkipOnMariaDB(t, "there is no CLONE")
 	long := mysqltest.Ctx(t, time.Minute)
 	mustBe(t, mysqlctl.New(n.Config, nil).Cloner.CloneLocal(long, "/nowhere", nil), mysqlctl.ErrUnsupported)
 	target := filepath.Join(t.TempDir(), "copy")

@@ -13,8 +13,9 @@ import (
 // A data directory at a mount point may hold lost+found, a home directory, and clones in a hidden
 // directory. mysqld takes none of them for a schema, and recovery ignores the clones' tablespaces.
 //
-//ha:run mysql=ci mariadb=long mysql-9=release
+//ha:run mysql=ci mysql-9=release
 func TestDataDirectoryAtAMountPoint(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "there is no CLONE")
 	c := mysqltest.Config(t, t.TempDir())
 	theirs := filepath.Join(c.DataDir, "lost+found", "#12")
 	must(t, os.MkdirAll(theirs, 0o750))

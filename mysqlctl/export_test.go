@@ -6,9 +6,13 @@ import (
 	"regexp"
 	"strings"
 
+	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
+
+// ReservedSessions is how many sessions the agent keeps open. It may have more for a while.
+const ReservedSessions = conn.ReadySessions + maxBarriers + 1
 
 // SetVariables are the names of all session variables that our sessions set.
 func SetVariables() []string {

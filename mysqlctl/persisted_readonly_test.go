@@ -14,6 +14,7 @@ import (
 )
 
 func TestStartWithoutAgentIsReadOnly(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "there is no SET PERSIST")
 	n, _, _ := withCnf(t, "")
 	ctx := mysqltest.Ctx(t, enough*6)
 	must(t, n.Start(ctx))

@@ -8,6 +8,7 @@ import (
 
 // mysqld --print-defaults hides both name and value of an option that begins with "password".
 func TestOptionsThatMysqldMasks(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "there are no components")
 	n, _, rewrite := withCnf(t, "")
 	ctx := mysqltest.Ctx(t, enough*6)
 	must(t, n.Start(ctx))

@@ -14,6 +14,7 @@ import (
 
 // Initialising and validating both have to rewrite my.cnf if it has options of plugins or components.
 func TestOptionFileStaysOffTheCommandLine(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "there are no components")
 	dir := t.TempDir()
 	c := mysqltest.Config(t, dir)
 	calls, wrapper := filepath.Join(dir, "calls"), filepath.Join(dir, "mysqld")

@@ -316,18 +316,10 @@ func testLostConnectionsAreReopened(t *testing.T, n, _ *mysqltest.Node) {
 		must(t, err)
 		return c
 	}
-	want := count()
-	for range 20 { // one for a moment only may be among them
-		time.Sleep(20 * time.Millisecond)
-		want = min(want, count())
-	}
-	if want == 0 {
-		t.Fatal("no connections")
-	}
 	must(t, mysqltest.KillSessions(mysqltest.Ctx(t, enough), n.Root, "SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_USER = 'ha_agent'"))
 	polltest.Eventually(t, enough, "all are back", func() bool {
 		n.MustStatus()
-		return count() >= want
+		return count() >= mysqlctl.ReservedSessions
 	})
 }
 

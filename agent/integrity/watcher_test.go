@@ -153,6 +153,7 @@ func TestWatcher(t *testing.T) {
 	r.write(int(count) + 1)
 	r.expectBreak(coded.CodeGTIDReset)
 
+	mysqltest.SkipOnMariaDB(t, "the rest loads a dump of MySQL")
 	t.Log("an import lasts as long as its session, also across a restart of the agent")
 	r.begin("a")
 	end := r.session(r.Root, dumpHead...)

@@ -49,7 +49,8 @@ func TestRealFenceKillsBlockingSessions(t *testing.T) {
 
 	// A rollback outlasts the half second of a fence. Nothing is written meanwhile.
 	a.Exec("CREATE TABLE app.big (id INT PRIMARY KEY, a INT, b INT, KEY (a), KEY (b))")
-	const fill = "INSERT /*+ SET_VAR(cte_max_recursion_depth = 1000000) */ INTO app.big WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000) " +
+	insert := mysqltest.ByFlavor(t, "INSERT /*+ SET_VAR(cte_max_recursion_depth = 1000000) */", "SET STATEMENT max_recursive_iterations = 1000000 FOR INSERT")
+	fill := insert + " INTO app.big WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000) " +
 		"SELECT i, CRC32(i) >> 1, IF(i < 100000, CRC32(-i) >> 1, SLEEP(60)) FROM n"
 	filled := make(chan error, 1)
 	go func() { _, err := a.App.ExecContext(context.Background(), fill); filled <- err }()

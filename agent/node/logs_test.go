@@ -16,8 +16,9 @@ import (
 // With logs on a separate disk, a copy starts its own logs there. Restored data get their logs back,
 // and removed data are removed with their logs.
 //
-//ha:run mysql=ci mariadb=long mysql-9=release
+//ha:run mysql=ci mysql-9=release
 func TestRealRebuildWithLogsElsewhere(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "there is no CLONE")
 	c := newCell(t, 2, func(c *mysqlctl.Config) {
 		logs := t.TempDir()
 		c.Options = append(c.Options, "--log-bin="+filepath.Join(logs, "bin"), "--relay-log="+filepath.Join(logs, "relay"))

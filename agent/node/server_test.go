@@ -71,6 +71,9 @@ func TestRealFailover(t *testing.T) {
 	}
 	polltest.Eventually(t, 5*time.Second, "old channel removed", func() bool { return best.report().Replica == nil })
 
+	if mysqltest.OnMariaDB(t) { // the rest needs CLONE
+		return
+	}
 	// The old primary comes back by order only, and is made to diverge.
 	polltest.Eventually(t, 5*time.Second, "settled", func() bool { return other.report().Replica != nil })
 	if a.Process.Alive() {
@@ -123,8 +126,9 @@ func (m *cellNode) rebuilt(lease uint64) {
 
 // Data that mysqld does not start on are replaced by way of a temporary server.
 //
-//ha:run mysql=ci mariadb=long mysql-9=release
+//ha:run mysql=ci mysql-9=release
 func TestRealRebuildOfBrokenData(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "there is no CLONE")
 	c := newCell(t, 2)
 	a, b := c.nodes[0], c.nodes[1]
 	c.promoteNext(a, 0)
@@ -177,7 +181,8 @@ func TestRealSealUnderLoad(t *testing.T) {
 		if !sealed.Running {
 			t.Errorf("%+v", sealed)
 		}
-		if st := a.MustStatus(); !sealed.Position().Contains(committed(st.Executed, a.uuid())) {
+		listsWaitingCommits := mysqltest.OnMariaDB(t) // in the primary's executed set
+		if st := a.MustStatus(); !listsWaitingCommits && !sealed.Position().Contains(committed(st.Executed, a.uuid())) {
 			t.Errorf("round %d: acknowledged and not sealed: %s", round, st.Executed.Minus(sealed.Position()))
 		}
 		b.must(raftfsm.Order{Op: raftfsm.OpFollow, Source: a.source(), Ack: true})
@@ -237,6 +242,7 @@ func TestRealSealOfAStarvedPrimary(t *testing.T) {
 
 // A statement that hangs on a lock is ended by a newer order.
 func TestRealSupersede(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "the test blocks ALTER USER through MySQL's grant tables")
 	c := newCell(t, 1)
 	a := c.nodes[0]
 	c.promoteNext(a, 0)
