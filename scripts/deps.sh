@@ -6,9 +6,9 @@
 #                         or newer in a private prefix (docs/design/adr/0001-mysql-from-sid-into-prefix.md)
 #   deps.sh tests         HAProxy, Prometheus, Chromium, ansible-lint, and SeaweedFS and Helm if conda-forge is available
 #   deps.sh bench-backup  restic and sysbench, for the backup benchmark
-#   deps.sh bench-writes  sysbench, for the write benchmark
+#   deps.sh bench-writes  sysbench and Galera, for the benchmarks of writes and peers
 #   deps.sh bench-router  HAProxy and sysbench, for the router benchmark
-#   deps.sh clients       those two, Django, and the MySQL drivers for Node.js, PHP, Python and Java
+#   deps.sh clients       those three, Django, and the MySQL drivers for Node.js, PHP, Python and Java
 #   deps.sh mariadb [SERIES]
 #                         MariaDB 10.11 from Debian 12, or 11.8 from Debian 13, in a private prefix
 #   deps.sh mysql SERIES  MySQL 8.0 or 8.4 from conda-forge, using micromamba, mamba or conda
@@ -806,6 +806,7 @@ if [[ ${1:-} == bench-writes || ${1:-} == bench-router || ${1:-} == clients ]]; 
 	flock 9
 	[[ $1 == bench-writes ]] || get_haproxy
 	command -v sysbench >/dev/null || install_packages sysbench
+	[[ $1 == bench-router || -e /usr/lib/galera/libgalera_smm.so ]] || install_packages galera-4
 	[[ $1 != clients ]] || get_clients
 	((${#missing[@]} == 0)) || exit 1
 	exit 0

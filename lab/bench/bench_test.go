@@ -32,7 +32,7 @@ var briefly = map[string][]string{
 	"router":     {"-rounds 1 -sessions 50 -moves 1"},
 	"size":       {"-clients 50 -tables 50"},
 	"switchover": {"-rounds 2 -bare 1 -writers 8"},
-	"writes":     {"-rounds 1 -for 1s -clients 16 -kills 1 -kill-after 1s -columns semisync,group,ha-mysqld"},
+	"writes":     {"-rounds 1 -for 1s -kills 1 -kill-after 2s", "-rounds 1 -for 1s -workloads bulk -columns xenon+syncs,ha-agent-syncs,ha-mysqld"},
 }
 
 // needs lists the programs that make deps-benchmarks installs only for root.

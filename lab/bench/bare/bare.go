@@ -62,9 +62,11 @@ func (b *Cluster) Load() (servers []load.Server) {
 	return servers
 }
 
-// New starts a cluster in the network that follows base, a sandbox's base address. The options override
-// the servers' usual ones.
-func New(ctx context.Context, base string, options ...string) (*Cluster, error) {
+// New starts a cluster in the network that follows base, a sandbox's base address.
+func New(ctx context.Context, base string) (*Cluster, error) { return NewWith(ctx, base, Settings{}) }
+
+// NewWith is like New with other settings than a sandbox's.
+func NewWith(ctx context.Context, base string, settings Settings) (*Cluster, error) {
 	mysqld, err := findMysqld()
 	if err != nil {
 		return nil, err
@@ -73,7 +75,8 @@ func New(ctx context.Context, base string, options ...string) (*Cluster, error) 
 	if err != nil {
 		return nil, err
 	}
-	b, err := Replicating(ctx, base, append(steps.semisync(), options...))
+	settings.Options = append(steps.semisync(), settings.Options...)
+	b, err := newCluster(ctx, base, 3, settings)
 	if err == nil {
 		err = b.Servers[0].Exec(ctx, "SET GLOBAL rpl_semi_sync_source_enabled=ON")
 	}
@@ -86,13 +89,22 @@ func New(ctx context.Context, base string, options ...string) (*Cluster, error) 
 
 // Replicating is like New with the given server options, for a manager that configures the rest.
 func Replicating(ctx context.Context, base string, options []string) (*Cluster, error) {
+	return newCluster(ctx, base, 3, Settings{Options: options})
+}
+
+// Single starts one server, which has no replicas.
+func Single(ctx context.Context, base string, settings Settings) (*Cluster, error) {
+	return newCluster(ctx, base, 1, settings)
+}
+
+func newCluster(ctx context.Context, base string, size int, settings Settings) (*Cluster, error) {
 	dir, err := os.MkdirTemp("", "ha-bare-")
 	if err != nil {
 		return nil, err
 	}
 	b := &Cluster{Dir: dir}
 	if b.mysqld, err = Template(ctx, filepath.Join(dir, "template")); err == nil {
-		err = b.start(ctx, base, options)
+		err = b.start(ctx, base, size, settings)
 	}
 	if err != nil {
 		b.Close()
@@ -109,6 +121,16 @@ func Template(ctx context.Context, dir string) (mysqld string, err error) {
 	return mysqld, err
 }
 
+// IsMariaDB reports whether the servers of this package are MariaDB.
+func IsMariaDB(ctx context.Context) (bool, error) {
+	mysqld, err := findMysqld()
+	if err != nil {
+		return false, err
+	}
+	version, err := mysqlctl.InstalledVersion(ctx, mysqld)
+	return mysqltest.IsMariaDB(version), err
+}
+
 func findMysqld() (string, error) {
 	self, err := filepath.Abs("ha") // only the directory matters: it contains .deps
 	if err != nil {
@@ -117,15 +139,15 @@ func findMysqld() (string, error) {
 	return sandbox.FindMysqld("", self)
 }
 
-// start starts three servers and makes the first the primary.
-func (b *Cluster) start(ctx context.Context, base string, options []string) error {
-	for i := 1; i <= 3; i++ {
+// start starts the servers and makes the first the primary.
+func (b *Cluster) start(ctx context.Context, base string, size int, settings Settings) error {
+	for i := 1; i <= size; i++ {
 		ip, err := Address(base, i)
 		if err != nil {
 			return err
 		}
 		name := fmt.Sprintf("b%d", i)
-		s := &Server{Name: name, Mysqld: b.mysqld, Dir: filepath.Join(b.Dir, name), IP: ip, ID: i, Options: options}
+		s := &Server{Name: name, Mysqld: b.mysqld, Dir: filepath.Join(b.Dir, name), IP: ip, ID: i, Settings: settings}
 		b.Servers = append(b.Servers, s)
 		if err := b.copyTemplate(s); err != nil {
 			return err

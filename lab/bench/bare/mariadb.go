@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -25,12 +26,20 @@ import (
 type mariaDB struct{}
 
 func (mariaDB) options(s *Server) ([]string, error) {
-	certificate := filepath.Join(s.Dir, "tls.pem")
-	return []string{
+	options := []string{
 		"--gtid-strict-mode=ON", "--log-slave-updates", "--binlog-format=ROW", "--relay-log=relay", "--skip-slave-start", "--tmpdir=" + s.Dir,
-		"--slave-parallel-threads=8", "--performance-schema=ON", "--ssl-cert=" + certificate, "--ssl-key=" + certificate, // as ha sets them
-	}, writeCertificate(certificate)
+	}
+	if s.likeSandbox() {
+		options = append(options, "--slave-parallel-threads=8", "--performance-schema=ON")
+	}
+	if !encrypts(s) {
+		return options, nil
+	}
+	certificate := filepath.Join(s.Dir, "tls.pem")
+	return append(options, "--ssl-cert="+certificate, "--ssl-key="+certificate), writeCertificate(certificate)
 }
+
+func encrypts(s *Server) bool { return s.likeSandbox() || s.TLS }
 
 func (mariaDB) semisync() []string {
 	return []string{
@@ -40,7 +49,11 @@ func (mariaDB) semisync() []string {
 }
 
 func (mariaDB) follow(ctx context.Context, s, primary *Server) error {
-	return s.Exec(ctx, source(primary)+", SOURCE_SSL_VERIFY_SERVER_CERT=0", "START REPLICA")
+	change := source(primary) + ", SOURCE_SSL_VERIFY_SERVER_CERT=0"
+	if !encrypts(primary) {
+		change = strings.Replace(change, "SOURCE_SSL=1", "SOURCE_SSL=0", 1)
+	}
+	return s.Exec(ctx, change, "START REPLICA")
 }
 
 func (mariaDB) promote(ctx context.Context, rest []*Server) (*Server, error) {

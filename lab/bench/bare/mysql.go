@@ -13,11 +13,14 @@ import (
 // mySQL is the script for MySQL.
 type mySQL struct{}
 
-func (mySQL) options(*Server) ([]string, error) {
-	return []string{
+func (mySQL) options(s *Server) ([]string, error) {
+	options := []string{
 		"--gtid-mode=ON", "--enforce-gtid-consistency=ON", "--skip-replica-start", "--plugin-load-add=mysql_clone.so", "--loose-mysqlx=OFF",
-		"--loose-innodb-log-writer-threads=ON", "--replica-parallel-workers=16", // as ha sets them
-	}, nil
+	}
+	if s.likeSandbox() {
+		options = append(options, "--loose-innodb-log-writer-threads=ON", "--replica-parallel-workers=16")
+	}
+	return options, nil
 }
 
 func (mySQL) semisync() []string {

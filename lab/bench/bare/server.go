@@ -20,16 +20,28 @@ import (
 // startTimeout is how long a server may take to start.
 const startTimeout = time.Minute
 
-// Server is one mysqld, configured like a sandbox's servers. Set the exported fields before
-// Start, except DB, which Start sets.
+// Settings configure a server.
+type Settings struct {
+	// Cnf is the path of a my.cnf. With it, a server gets only the options that it needs to replicate. Without it,
+	// the server is configured like those of a sandbox.
+	Cnf string
+	// TLS makes a MariaDB with a my.cnf replicate with TLS. All other servers do that anyway.
+	TLS     bool
+	Options []string // they override all others
+}
+
+func (s Settings) likeSandbox() bool { return s.Cnf == "" }
+
+// Server is one mysqld. Set the exported fields before Start, except DB, which Start sets.
 type Server struct {
-	Name    string
-	Mysqld  string // the program
-	Dir     string // the server's own directory; see Data
-	IP      string // where it listens, on port 3306
-	ID      int    // server_id
-	Options []string
-	DB      *sql.DB // as root, over the unix socket
+	Name   string
+	Mysqld string   // the program
+	Dir    string   // the server's own directory; see Data
+	IP     string   // where it listens, on port 3306
+	ID     int      // server_id
+	Env    []string // more environment variables
+	Settings
+	DB *sql.DB // as root, over the unix socket
 
 	script script
 	cmd    *exec.Cmd
@@ -59,16 +71,21 @@ func (s *Server) Start(ctx context.Context, extra ...string) (err error) {
 		return err
 	}
 	socket := filepath.Join(s.Dir, "sock")
-	args := slices.Concat([]string{
-		"--no-defaults", "--datadir=" + s.Data(), "--socket=" + socket, "--pid-file=" + filepath.Join(s.Dir, "pid"),
+	defaults := []string{"--defaults-file=" + s.Cnf}
+	if s.likeSandbox() {
+		defaults = []string{"--no-defaults", "--event-scheduler=OFF",
+			"--innodb-buffer-pool-size=64M", "--loose-innodb-redo-log-capacity=48M", "--max-connections=100", "--table-open-cache=400"}
+	}
+	args := slices.Concat(defaults, []string{
+		"--datadir=" + s.Data(), "--socket=" + socket, "--pid-file=" + filepath.Join(s.Dir, "pid"),
 		"--log-error=" + filepath.Join(s.Dir, "log.err"), "--bind-address=" + s.IP, "--port=3306", fmt.Sprintf("--server-id=%d", s.ID),
-		"--log-bin=binlog", "--sync-binlog=1", "--innodb-flush-log-at-trx-commit=1", "--event-scheduler=OFF",
-		"--innodb-buffer-pool-size=64M", "--loose-innodb-redo-log-capacity=48M", "--max-connections=100", "--table-open-cache=400",
+		"--log-bin=binlog", "--sync-binlog=1", "--innodb-flush-log-at-trx-commit=1",
 	}, own, s.Options, extra)
 	if os.Geteuid() == 0 {
 		args = append(args, "--user=root")
 	}
 	s.cmd = exec.Command(s.Mysqld, args...)
+	s.cmd.Env = append(os.Environ(), s.Env...)
 	// mysqld must not outlive this program.
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	if err := s.cmd.Start(); err != nil {
@@ -85,6 +102,15 @@ func (s *Server) Start(ctx context.Context, extra ...string) (err error) {
 		s.DB = db
 	}
 	return s.await(ctx, startTimeout, func(ctx context.Context) bool { return s.DB.PingContext(ctx) == nil })
+}
+
+// LogTail returns the end of the error log.
+func (s *Server) LogTail() string {
+	log, err := os.ReadFile(filepath.Join(s.Dir, "log.err"))
+	if err != nil {
+		return err.Error()
+	}
+	return string(log[max(0, len(log)-2000):])
 }
 
 // PID returns the process ID of mysqld.
@@ -124,8 +150,7 @@ func (s *Server) await(ctx context.Context, bound time.Duration, ok func(context
 		}
 		select {
 		case <-s.exited:
-			log, _ := os.ReadFile(filepath.Join(s.Dir, "log.err"))
-			exited = fmt.Errorf("%s has exited:\n%s", s.Name, log)
+			exited = fmt.Errorf("%s has exited:\n%s", s.Name, s.LogTail())
 			return nil
 		default:
 			return fmt.Errorf("%s is not ready", s.Name)

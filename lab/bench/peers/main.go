@@ -15,6 +15,7 @@ import (
 
 	"ha/internal/wait"
 	"ha/lab/bench/bare"
+	"ha/lab/bench/peers/galera"
 	"ha/lab/bench/peers/group"
 	"ha/lab/bench/peers/mysync"
 	"ha/lab/bench/peers/orchestrator"
@@ -86,12 +87,21 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	peers := []candidate{
-		{"ha", ofHA, false},
-		{"Group Replication as shipped", func(ctx context.Context, base string) (*peer, error) { return ofGroup(ctx, base, nil) }, false},
-		{"Group Replication, tuned", func(ctx context.Context, base string) (*peer, error) { return ofGroup(ctx, base, group.Tuned) }, false},
-		{"a script, bare semi-sync", ofScript, false},
+	onMariaDB, err := bare.IsMariaDB(ctx)
+	if err != nil {
+		return err
 	}
+	peers := []candidate{{"ha", ofHA, false}}
+	if onMariaDB {
+		peers = append(peers,
+			candidate{"Galera as shipped", func(ctx context.Context, base string) (*peer, error) { return ofGalera(ctx, base, "") }, true},
+			candidate{"Galera, tuned", func(ctx context.Context, base string) (*peer, error) { return ofGalera(ctx, base, galera.Tuned) }, true})
+	} else {
+		peers = append(peers,
+			candidate{"Group Replication as shipped", func(ctx context.Context, base string) (*peer, error) { return ofGroup(ctx, base, nil) }, false},
+			candidate{"Group Replication, tuned", func(ctx context.Context, base string) (*peer, error) { return ofGroup(ctx, base, group.Tuned) }, false})
+	}
+	peers = append(peers, candidate{"a script, bare semi-sync", ofScript, false})
 	if *orchestratorPath != "" {
 		peers = append(peers, candidate{"Orchestrator, tuned", func(ctx context.Context, base string) (*peer, error) {
 			return ofManager(orchestrator.New(ctx, base, *orchestratorPath))
@@ -260,7 +270,7 @@ func ofHA(ctx context.Context, base string) (*peer, error) {
 }
 
 func ofGroup(ctx context.Context, base string, options []string) (*peer, error) {
-	g, err := group.New(ctx, base, options)
+	g, err := group.New(ctx, base, bare.Settings{Options: options})
 	if err != nil {
 		return nil, err
 	}
@@ -284,6 +294,28 @@ func ofGroup(ctx context.Context, base string, options []string) (*peer, error) 
 			return func() error { return old.Signal(syscall.SIGCONT) }, old.Signal(syscall.SIGSTOP)
 		},
 		switchOver: func(ctx context.Context, _ string) (func() error, error) { return nothing, g.SwitchOver(ctx, primary) }}, nil
+}
+
+// ofGalera sends the writers to the next node at the moment of a fault, as a proxy without any delay would.
+func ofGalera(ctx context.Context, base, providerOptions string) (*peer, error) {
+	g, err := galera.New(ctx, base, bare.Settings{}, providerOptions)
+	if err != nil {
+		return nil, err
+	}
+	old, next := g.Servers[0], g.Servers[1]
+	const open = "SET GLOBAL read_only=OFF"
+	signal := func(sig syscall.Signal) fault {
+		return func(ctx context.Context, _ string) (func() error, error) {
+			return nothing, errors.Join(old.Signal(sig), next.Exec(ctx, open))
+		}
+	}
+	return &peer{servers: g.Load(), close: g.Close,
+		awaitHealthy: func(context.Context) (string, error) { return old.Name, nil },
+		kill:         signal(syscall.SIGKILL),
+		freeze:       signal(syscall.SIGSTOP),
+		switchOver: func(ctx context.Context, _ string) (func() error, error) {
+			return nothing, errors.Join(old.Exec(ctx, "SET GLOBAL read_only=ON"), next.Exec(ctx, open))
+		}}, nil
 }
 
 // managed is a cluster of bare servers that another tool manages.

@@ -7,35 +7,29 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"ha/commands/sandbox"
+	"ha/internal/wait"
 	"ha/lab/bench/bare"
-	"ha/lab/bench/peers/group"
 	"ha/lab/load"
 	"ha/lab/stage"
-	"ha/mysqlctl"
-	"ha/mysqlctl/mysqltest"
-	"ha/raftfsm"
+	"ha/mysqlctl/gtid"
 )
-
-// The columns.
-const (
-	byHA       = "ha"
-	bySemisync = "semisync"
-	byGroup    = "group"
-	byMysqld   = "ha-mysqld"
-)
-
-var columnNames = []string{byHA, bySemisync, byGroup, byMysqld}
 
 // column is one of the clusters that are compared.
 type column struct {
-	name    string
-	login   stage.Login // at the primary
-	servers []server    // the primary is the first
-	agents  []int       // process IDs
-	stage   *stage.Stage
-	stop    func()
+	kind
+	login    stage.Login // at the primary
+	servers  []server    // the primary is the first
+	agents   []int       // process IDs
+	unsynced []int       // the processes whose syncs take no time in this column's turns
+	semisync bool
+	borrowed bool // the servers belong to another column
+	// count returns how many transactions a server has executed.
+	count func(context.Context, *sql.DB) (uint64, error)
+	stage *stage.Stage
+	stop  func()
 }
 
 type server struct {
@@ -43,73 +37,36 @@ type server struct {
 	pid int
 }
 
-// startColumns starts ha, and then the other columns with the options of ha's servers. The caller closes the
-// columns even after an error.
-func startColumns(ctx context.Context, p plan, binary string) ([]*column, error) {
-	ha := &column{name: byHA}
-	columns := []*column{ha}
-	if err := ha.startHA(ctx, binary, p.base); err != nil {
+// startColumns starts ha, and then the other columns, each in a network of its own. The caller closes the columns
+// even after an error.
+func startColumns(ctx context.Context, p plan, at site) ([]*column, error) {
+	at.ha = &column{kind: p.columns[0], count: countGTIDs}
+	columns := []*column{at.ha}
+	if err := at.ha.setUp(ctx, p, at); err != nil || len(p.cells()) == 0 {
 		return columns, err
 	}
-	version, err := mysqlctl.InstalledVersion(ctx, ha.stage.Mysqld)
-	fmt.Println("server version:", version)
-	if err != nil || len(p.cells()) == 0 {
-		return columns, err
-	}
-	options, err := optionsOf(ha.servers[0].pid)
-	if err != nil {
-		return columns, err
-	}
-	for _, name := range columnNames[1:] {
-		if slices.Contains(p.columns, name) && (name != byGroup || !mysqltest.IsMariaDB(version)) {
-			columns = append(columns, &column{name: name})
-		}
-	}
-	errs := make([]error, len(columns))
+	errs := make([]error, len(p.columns))
 	var all sync.WaitGroup
-	for i, c := range columns {
-		all.Go(func() {
-			err := c.startBeside(ctx, binary, p.base, options)
-			if err == nil {
-				err = c.createTables(ctx, p.workloads)
-			}
-			if err != nil {
-				errs[i] = fmt.Errorf("%s: %w", c.name, err)
-			}
-		})
+	for i, k := range p.columns[1:] {
+		c := &column{kind: k, count: countGTIDs}
+		columns = append(columns, c)
+		own := at
+		own.base, errs[i] = bare.Address(at.base, 2*256*i+256) // ha uses the network of its base, and the others the next
+		if errs[i] == nil {
+			all.Go(func() { errs[i] = c.setUp(ctx, p, own) })
+		}
 	}
 	all.Wait()
 	return columns, errors.Join(errs...)
 }
 
-// startBeside starts a column other than ha, in one of the three networks after base.
-func (c *column) startBeside(ctx context.Context, binary, base string, options []string) error {
-	next, err := bare.Address(base, 0)
-	if err != nil {
-		return err
+func (c *column) setUp(ctx context.Context, p plan, at site) error {
+	err := c.start(ctx, c, at)
+	if err == nil && !c.borrowed {
+		err = c.createTables(ctx, p.workloads)
 	}
-	switch c.name {
-	case bySemisync:
-		b, err := bare.New(ctx, base, slices.Concat(options, []string{"--sync-relay-log=10000"})...) // the default of both flavors
-		if err != nil {
-			return err
-		}
-		c.adopt(b.Servers, b.Close)
-	case byGroup:
-		g, err := group.New(ctx, next, slices.Concat(options, []string{"--loose-group-replication-ssl-mode=REQUIRED"}))
-		if err != nil {
-			return err
-		}
-		c.adopt(g.Servers, g.Close)
-	case byMysqld:
-		last, err := bare.Address(next, 256)
-		if err != nil {
-			return err
-		}
-		if err := c.startHA(ctx, binary, last); err != nil {
-			return err
-		}
-		return c.stage.AcksBy(ctx, raftfsm.AcksByMysqld)
+	if err != nil {
+		return fmt.Errorf("%s: %w", c.name, err)
 	}
 	return nil
 }
@@ -121,12 +78,12 @@ func (c *column) adopt(servers []*bare.Server, stop func()) {
 	}
 }
 
-func (c *column) startHA(ctx context.Context, binary, base string) error {
-	st, err := stage.Up(ctx, binary, base)
+func startHA(ctx context.Context, c *column, at site) error {
+	st, err := stage.UpWith(ctx, at.binary, sandbox.Options{Base: at.base, Witnesses: -1, DefaultsFile: at.cnf})
 	if err != nil {
 		return err
 	}
-	c.stage, c.stop = st, st.Down
+	c.stage, c.stop, c.semisync = st, st.Down, true
 	primary, err := st.HealthyPrimary(ctx)
 	if err != nil {
 		return err
@@ -141,24 +98,79 @@ func (c *column) startHA(ctx context.Context, binary, base string) error {
 		if err != nil {
 			return err
 		}
-		at := len(c.servers)
+		place := len(c.servers)
 		if n.Name == primary.Name {
-			at = 0
+			place = 0
 		}
-		c.servers = slices.Insert(c.servers, at, server{db, pids[0]})
+		c.servers = slices.Insert(c.servers, place, server{db, pids[0]})
 		c.agents = append(c.agents, st.PIDs(n.Name, sandbox.KillAgent)...)
 	}
 	return nil
 }
 
+// pids returns the column's processes by role.
+func (c *column) pids() [roles][]int {
+	pids := [roles][]int{onAgents: c.agents}
+	for i, s := range c.servers {
+		role := min(i, onReplicas)
+		pids[role] = append(pids[role], s.pid)
+	}
+	return pids
+}
+
+func countGTIDs(ctx context.Context, db *sql.DB) (uint64, error) {
+	executed, err := load.Executed(ctx, db)
+	return transactions(executed), err
+}
+
+// transactions returns how many transactions a server of either flavor has executed.
+func transactions(executed gtid.Set) (n uint64) {
+	for _, last := range executed.Latest() {
+		n += last.Number
+	}
+	if n == 0 {
+		return executed.Count()
+	}
+	return n
+}
+
+func countWriteSets(ctx context.Context, db *sql.DB) (n uint64, err error) {
+	err = db.QueryRowContext(ctx, "SHOW GLOBAL STATUS LIKE 'wsrep_last_committed'").Scan(new(string), &n)
+	return n, err
+}
+
 // catchUp waits until the replicas have applied what the primary has now.
 func (c *column) catchUp(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
+	defer cancel()
+	want, err := c.count(ctx, c.servers[0].db)
 	for _, s := range c.servers[1:] {
-		if err := load.AwaitExecuted(ctx, c.servers[0].db, s.db); err != nil {
-			return err
+		for err == nil {
+			var has uint64
+			if has, err = c.count(ctx, s.db); err != nil || has >= want {
+				break
+			}
+			err = wait.For(ctx, 20*time.Millisecond)
 		}
 	}
+	if err != nil {
+		return fmt.Errorf("wait until the replicas have caught up: %w", err)
+	}
 	return nil
+}
+
+// checkAcknowledged returns an error if a semi-sync primary does not wait for another host.
+func (c *column) checkAcknowledged(ctx context.Context) error {
+	if !c.semisync {
+		return nil
+	}
+	var status string
+	err := c.servers[0].db.QueryRowContext(ctx, "SHOW GLOBAL STATUS WHERE Variable_name IN ('Rpl_semi_sync_source_status', 'Rpl_semi_sync_master_status')").
+		Scan(new(string), &status)
+	if err == nil && status != "ON" {
+		err = errors.New("semi-sync is off")
+	}
+	return err
 }
 
 func closeColumns(columns []*column) {

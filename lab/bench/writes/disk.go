@@ -20,15 +20,15 @@ import (
 const (
 	thisDisk time.Duration = 0 // the real sync
 	slowDisk               = time.Millisecond
-	noSync                 = time.Nanosecond // between measurements
+	noSync                 = time.Nanosecond // a sync returns at once
 )
 
 // maxPID is the limit of process IDs on Linux.
 const maxPID = 1 << 22
 
 // disk controls and counts the syncs of all servers and agents, through a sparse file that each of them maps.
-// Word 0 is the sleep that replaces a sync, in nanoseconds. Words 2*pid and 2*pid+1 are the number of a process's
-// syncs and their total time.
+// Word 0 is the sleep that replaces a sync, in nanoseconds. Three words from 3*pid are the number of a
+// process's syncs, their total time, and a sleep that overrides word 0.
 type disk struct {
 	path   string
 	shared []atomic.Int64
@@ -45,10 +45,10 @@ func (d *disk) attach(ctx context.Context, dir string) error {
 		return err
 	}
 	defer f.Close()
-	if err := f.Truncate(16 * maxPID); err != nil {
+	if err := f.Truncate(24 * maxPID); err != nil {
 		return err
 	}
-	b, err := syscall.Mmap(int(f.Fd()), 0, 16*maxPID, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
+	b, err := syscall.Mmap(int(f.Fd()), 0, 24*maxPID, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
 	if err != nil {
 		return err
 	}
@@ -58,6 +58,17 @@ func (d *disk) attach(ctx context.Context, dir string) error {
 }
 
 func (d *disk) set(delay time.Duration) { d.shared[0].Store(int64(delay)) }
+
+// override gives some processes another delay, until the returned function is called.
+func (d *disk) override(pids []int, delay time.Duration) (undo func()) {
+	set := func(delay time.Duration) {
+		for _, pid := range pids {
+			d.shared[3*pid+2].Store(int64(delay))
+		}
+	}
+	set(delay)
+	return func() { set(0) }
+}
 
 // prepare sets the delay for a measurement. Real syncs must not pay for the writes that were left unsynced before.
 func (d *disk) prepare(ctx context.Context, delay time.Duration) (err error) {
@@ -69,7 +80,7 @@ func (d *disk) prepare(ctx context.Context, delay time.Duration) (err error) {
 }
 
 func (d *disk) syncs(pid int) (count int64, took time.Duration) {
-	return d.shared[2*pid].Load(), time.Duration(d.shared[2*pid+1].Load())
+	return d.shared[3*pid].Load(), time.Duration(d.shared[3*pid+1].Load())
 }
 
 func diskName(delay time.Duration) string {

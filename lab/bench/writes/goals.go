@@ -15,34 +15,36 @@ const (
 
 type verdict struct{ outcome, text string }
 
-// goalFor returns the goal for ha's ratio to another column, or 0 if there is none. It is a maximum for a bulk
-// insert, and otherwise a minimum.
-func goalFor(c cell, other string) float64 {
+// goal is a limit for ha's ratio to another column.
+type goal struct {
+	figure figure
+	other  string
+	ratio  float64
+	atMost bool
+}
+
+// goalsFor returns the goals of a cell.
+func goalsFor(c cell) []goal {
 	switch {
 	case c.workload == bulk:
-		if other == bySemisync && c.clients == 16 {
-			return 2
-		}
-	case other == bySemisync && c.disk == slowDisk && (c.clients == 16 || c.clients == 64):
-		return 0.9
-	case other == byGroup && c.clients == 16:
-		return 1.2
+		return []goal{{longest, byXenon, 2, true}}
+	case c.disk == slowDisk && c.clients == 32 && (c.workload == insert || c.workload == sysbench):
+		return []goal{{sustained, byGalera, 1.2, false}, {sustained, byGroup, 1, false}, {sustained, byXenon, 0.8, false}, {burst, byXenon, 0.8, false}}
 	}
-	return 0
+	return nil
 }
 
 func judge(c cell, found results) (verdicts []verdict) {
-	for _, other := range columnNames {
-		goal := goalFor(c, other)
-		if goal == 0 || found[other] == nil {
+	for _, g := range goalsFor(c) {
+		if found[g.other] == nil {
 			continue
 		}
-		r := found.ratio(c, other)
-		bound, good, bad := "least", r.low >= goal, r.high < goal
-		if c.workload == bulk {
-			bound, good, bad = "most", r.high <= goal, r.low > goal
+		r := found.ratio(g.figure, g.other)
+		bound, good, bad := "least", r.low >= g.ratio, r.high < g.ratio
+		if g.atMost {
+			bound, good, bad = "most", r.high <= g.ratio, r.low > g.ratio
 		}
-		v := verdict{unclear, fmt.Sprintf("%s: %s is %s times that of %s; the goal is at %s %.1f", c, c.figureName(), r, other, bound, goal)}
+		v := verdict{unclear, fmt.Sprintf("%s: %s is %s times that of %s; the goal is at %s %.1f", c, g.figure.name, r, g.other, bound, g.ratio)}
 		if good {
 			v.outcome = met
 		} else if bad {

@@ -1,10 +1,10 @@
-// Command writes compares ha's writes with those of stock semi-sync and Group Replication, and measures a failover
-// at full load. "Writes" in docs/design/benchmarks.md describes the method.
+// Command writes compares ha's writes with those of one server, stock semi-sync, Galera and Group Replication, and
+// measures a failover under overload. "Writes" in docs/design/benchmarks.md describes the method.
 //
-// The output has the medians of the rounds. applied/s and primary/s are commits on the slowest replica and on the primary,
-// and lag is the number of transactions between them at the end of a turn. Syncs and CPU time are given for the primary,
-// for both replicas together, and for all agents together. A sync's time includes the wait for a processor. Of an agent's
-// syncs, only those of its log are counted. A goal is met or missed only if the whole interval is on one side of it.
+// The output has the medians of the rounds. The rates are commits per second, or rows per second for a dump. lag is
+// how long the slowest replica needed after the load. Syncs and CPU time are given for the primary, for both replicas
+// together, and for all agents together. A sync's time includes the wait for a processor. Of an agent's syncs, only those
+// of its log are counted. A goal is met or missed only if the whole interval is on one side of it.
 package main
 
 import (
@@ -16,14 +16,32 @@ import (
 	"slices"
 	"time"
 
+	"ha/lab/bench/bare"
+	"ha/lab/mycnf"
 	"ha/lab/stage"
 )
+
+// sizes are all that the servers' my.cnf adds to the distribution's. Some only undo the small sizes of a sandbox.
+const sizes = `innodb_buffer_pool_size = 512M
+loose_innodb_redo_log_capacity = 256M
+max_connections = 151
+table_open_cache = 2000
+[mariadb]
+innodb_log_file_size = 256M`
 
 func main() { stage.Main(run) }
 
 func run(ctx context.Context) error {
 	began := time.Now()
-	p, err := parseFlags()
+	isMariaDB, err := bare.IsMariaDB(ctx)
+	if err != nil {
+		return err
+	}
+	flavor := onMySQL
+	if isMariaDB {
+		flavor = onMariaDB
+	}
+	p, err := parseFlags(flavor)
 	if err != nil {
 		return err
 	}
@@ -32,8 +50,11 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	binary, err := build(ctx, dir)
-	if err != nil {
+	at := site{base: p.base}
+	if at.binary, err = build(ctx, dir); err != nil {
+		return err
+	}
+	if at.cnf, err = mycnf.Write(dir, sizes); err != nil {
 		return err
 	}
 	d := &disk{path: filepath.Join("/dev/shm", filepath.Base(dir))}
@@ -41,15 +62,15 @@ func run(ctx context.Context) error {
 	if err := d.attach(ctx, dir); err != nil {
 		return err
 	}
-	columns, err := startColumns(ctx, p, binary)
+	columns, err := startColumns(ctx, p, at)
 	defer closeColumns(columns)
 	if err != nil {
 		return err
 	}
-	if err := checkSettings(ctx, columns); err != nil {
-		return err
+	fmt.Printf("set up %s %s in %.0f s; an acknowledged commit is:\n", columns[0].stage.Flavor.Product(), columns[0].stage.Flavor.Series(), time.Since(began).Seconds())
+	for _, c := range columns {
+		fmt.Printf("  %-16s %s\n", c.name, c.holds)
 	}
-	fmt.Printf("set up in %.0f s\n", time.Since(began).Seconds())
 
 	var verdicts []verdict
 	for _, c := range p.cells() {
@@ -72,12 +93,6 @@ func run(ctx context.Context) error {
 
 // measureCell lets the columns take turns. Each round begins with another column, to cancel out drift.
 func measureCell(ctx context.Context, p plan, d *disk, c cell, columns []*column) (results, error) {
-	if p.goalsOnly {
-		columns = slices.DeleteFunc(slices.Clone(columns), func(col *column) bool { return col.name != byHA && goalFor(c, col.name) == 0 })
-		if len(columns) == 1 {
-			return nil, nil
-		}
-	}
 	found := results{}
 	for round := range p.rounds {
 		for i := range columns {

@@ -14,19 +14,21 @@ import (
 const (
 	insert   = "insert"
 	sysbench = "sysbench"
+	hotRow   = "hot"
+	dump     = "dump"
 	bulk     = "bulk"
 	failover = "failover"
 )
 
 // plan is what the flags select.
 type plan struct {
-	columns, workloads []string
-	clients            []int
-	disks              []time.Duration
-	rounds, kills      int
-	period, killAfter  time.Duration
-	goalsOnly          bool
-	base               string
+	columns           []kind // ha is the first
+	workloads         []string
+	clients           []int
+	disks             []time.Duration
+	rounds, kills     int
+	period, killAfter time.Duration
+	base              string
 }
 
 // cell is one situation in which the columns are compared.
@@ -40,17 +42,16 @@ func (c cell) String() string {
 	return fmt.Sprintf("%s, %s, %d clients", diskName(c.disk), c.workload, c.clients)
 }
 
-func parseFlags() (p plan, err error) {
-	columns := flag.String("columns", "ha,semisync,group", "ha (always runs), semisync, group (skipped on MariaDB), and ha-mysqld for acks_by=mysqld")
-	workloads := flag.String("workloads", "insert,sysbench,bulk,failover", "the workloads")
-	clients := flag.String("clients", "1,16,64", "numbers of clients; a failover always has 64")
-	disks := flag.String("syncs", "disk,1ms", "how long a sync takes: disk for real syncs, or a duration")
+func parseFlags(flavor int) (p plan, err error) {
+	columns := flag.String("columns", names(peers), "the columns beside ha; those of the other flavor are skipped. There are also "+names(differences))
+	workloads := flag.String("workloads", "insert,sysbench,hot,dump,failover", "the workloads; there is also bulk")
+	clients := flag.String("clients", "32", "numbers of clients; a dump always has 1, and a failover 32")
+	disks := flag.String("syncs", "1ms", "how long a sync takes: disk for real syncs, or a duration")
 	flag.IntVar(&p.rounds, "rounds", 5, "turns of each column in each comparison")
-	flag.DurationVar(&p.period, "for", 4*time.Second, "length of a turn in whole seconds; the first quarter is not counted")
-	flag.IntVar(&p.kills, "kills", 3, "failovers for each value of -syncs")
+	flag.DurationVar(&p.period, "for", 4*time.Second, "how long the clients write in a turn, in whole seconds")
+	flag.IntVar(&p.kills, "kills", 2, "failovers for each value of -syncs, and as many again with slow replicas")
 	flag.DurationVar(&p.killAfter, "kill-after", 30*time.Second, "time at full load before each failover")
-	flag.BoolVar(&p.goalsOnly, "goals-only", false, "skip the comparisons that have no goal")
-	flag.StringVar(&p.base, "base-address", "127.0.64.0", "base address of the sandbox; the other columns use the next three networks")
+	flag.StringVar(&p.base, "base-address", "127.0.64.0", "base address of the sandbox; each other column uses two more networks")
 	flag.Parse()
 	if p.rounds < 1 || p.kills < 1 || p.killAfter <= 0 || p.period < time.Second || p.period%time.Second != 0 {
 		return p, errors.New("want positive -rounds, -kills and -kill-after, and whole seconds in -for")
@@ -69,10 +70,25 @@ func parseFlags() (p plan, err error) {
 		}
 		p.disks = append(p.disks, delay)
 	}
-	if p.columns, err = choose(*columns, columnNames...); err == nil {
-		p.workloads, err = choose(*workloads, insert, sysbench, bulk, failover)
+	chosen, err := choose(*columns, strings.Split(names(kinds), ",")...)
+	if err != nil {
+		return p, err
 	}
+	for _, k := range kinds {
+		if k.name == byHA || slices.Contains(chosen, k.name) && k.flavors&flavor != 0 {
+			p.columns = append(p.columns, k)
+		}
+	}
+	p.workloads, err = choose(*workloads, insert, sysbench, hotRow, dump, bulk, failover)
 	return p, err
+}
+
+func names(of []kind) string {
+	var all []string
+	for _, k := range of {
+		all = append(all, k.name)
+	}
+	return strings.Join(all, ",")
 }
 
 func choose(list string, known ...string) ([]string, error) {
@@ -88,8 +104,12 @@ func choose(list string, known ...string) ([]string, error) {
 func (p plan) cells() (cells []cell) {
 	for _, delay := range p.disks {
 		for _, workload := range p.workloads {
-			for _, n := range p.clients {
-				if workload != failover {
+			switch workload {
+			case failover:
+			case dump:
+				cells = append(cells, cell{delay, workload, 1})
+			default:
+				for _, n := range p.clients {
 					cells = append(cells, cell{delay, workload, n})
 				}
 			}

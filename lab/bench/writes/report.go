@@ -16,56 +16,49 @@ func (r results) values(column string, of func(sample) float64) (all []float64) 
 	return all
 }
 
+// figure is a number by which the columns are compared.
+type figure struct {
+	name string
+	of   func(sample) float64
+}
+
+var (
+	sustained = figure{"the sustained rate", func(s sample) float64 { return s.sustained }}
+	burst     = figure{"the rate of a burst", func(s sample) float64 { return s.burst }}
+	longest   = figure{"the longest commit", func(s sample) float64 { return s.longest }}
+)
+
 // ratio compares ha with another column.
-func (r results) ratio(c cell, other string) ratio {
-	return pairedRatio(r.values(byHA, c.figure), r.values(other, c.figure))
+func (r results) ratio(f figure, other string) ratio {
+	return pairedRatio(r.values(byHA, f.of), r.values(other, f.of))
 }
 
-// figure returns the number by which the columns are compared.
-func (c cell) figure(s sample) float64 {
-	if c.workload == bulk {
-		return s.longest
-	}
-	return s.applied
-}
-
-func (c cell) figureName() string {
-	if c.workload == bulk {
-		return "longest commit"
-	}
-	return "applied/s"
-}
-
-// print prints the medians of each column, and the ratios.
+// print prints the medians of each column, and ha's ratios to it.
 func (r results) print(c cell) {
-	if len(r) == 0 {
-		return
-	}
 	fmt.Printf("\n%s (times in ms; a/b/c is primary/both replicas/all agents)\n", c)
-	fmt.Printf("  %-9s %9s %9s %6s %6s %6s %6s  %-16s %-16s %s\n", "", "applied/s", "primary/s", "lag", "p50", "p99", "max", "syncs/commit", "time/sync", "CPU/commit")
-	var ratios string
-	for _, name := range columnNames {
-		if r[name] == nil {
+	fmt.Printf("  %-16s %9s %6s %6s %6s %6s %6s  %-15s %-15s %-15s %-20s %s\n", "", "sustained", "burst", "lag", "p50", "p99", "max",
+		"syncs/commit", "time/sync", "CPU/commit", "ha to it, sustained", "burst")
+	for _, k := range kinds {
+		if r[k.name] == nil {
 			continue
 		}
-		median := func(of func(sample) float64) float64 { return stage.Median(r.values(name, of)) }
+		median := func(of func(sample) float64) float64 { return stage.Median(r.values(k.name, of)) }
 		byRole := func(of func(sample) [roles]float64) string {
 			one := func(role int) float64 { return median(func(s sample) float64 { return of(s)[role] }) }
 			return fmt.Sprintf("%.2f/%.2f/%.2f", one(onPrimary), one(onReplicas), one(onAgents))
 		}
-		fmt.Printf("  %-9s %9.0f %9.0f %6.0f %6.1f %6.1f %6.0f  %-16s %-16s %s\n", name,
-			median(func(s sample) float64 { return s.applied }),
-			median(func(s sample) float64 { return s.committed }),
+		fmt.Printf("  %-16s %9.0f %6.0f %6.0f %6.1f %6.1f %6.0f  %-15s %-15s %-15s", k.name,
+			median(sustained.of), median(burst.of),
 			median(func(s sample) float64 { return s.lag }),
 			median(func(s sample) float64 { return s.p50 }),
 			median(func(s sample) float64 { return s.p99 }),
-			median(func(s sample) float64 { return s.longest }),
+			median(longest.of),
 			byRole(func(s sample) [roles]float64 { return s.syncs }),
 			byRole(func(s sample) [roles]float64 { return s.syncTime }),
 			byRole(func(s sample) [roles]float64 { return s.cpu }))
-		if name != byHA {
-			ratios += fmt.Sprintf("  %s, ha to %s: %s, from %.0f and %.0f\n", c.figureName(), name, r.ratio(c, name), r.values(byHA, c.figure), r.values(name, c.figure))
+		if k.name != byHA {
+			fmt.Printf(" %-20s %s", r.ratio(sustained, k.name), r.ratio(burst, k.name))
 		}
+		fmt.Println()
 	}
-	fmt.Print(ratios)
 }

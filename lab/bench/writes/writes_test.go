@@ -24,19 +24,19 @@ func TestPairedRatio(t *testing.T) {
 }
 
 func TestJudge(t *testing.T) {
-	rounds := func(a, b float64) []sample { return []sample{{applied: a, longest: a}, {applied: b, longest: b}} }
+	rounds := func(a, b float64) []sample { return []sample{{sustained: a, longest: a}, {sustained: b, longest: b}} }
 	for _, tt := range []struct {
 		workload, other string
 		a, b            float64
 		want            string
 	}{
-		{insert, bySemisync, 100, 101, met},
-		{insert, bySemisync, 85, 110, unclear},
-		{sysbench, byGroup, 100, 101, missed},
-		{bulk, bySemisync, 150, 151, met},
-		{bulk, bySemisync, 300, 301, missed},
+		{insert, byGalera, 130, 131, met},
+		{insert, byGroup, 85, 110, unclear},
+		{sysbench, byGalera, 100, 101, missed},
+		{bulk, byXenon, 150, 151, met},
+		{bulk, byXenon, 300, 301, missed},
 	} {
-		got := judge(cell{slowDisk, tt.workload, 16}, results{byHA: rounds(tt.a, tt.b), tt.other: rounds(100, 100)})
+		got := judge(cell{slowDisk, tt.workload, 32}, results{byHA: rounds(tt.a, tt.b), tt.other: rounds(100, 100)})
 		if len(got) != 1 || got[0].outcome != tt.want {
 			t.Errorf("%v: got %v", tt, got)
 		}
@@ -44,9 +44,11 @@ func TestJudge(t *testing.T) {
 }
 
 func TestFallingBehindGainsNothing(t *testing.T) {
-	a := reading{committed: 10, applied: 10}
-	got := between(a, reading{at: a.at.Add(2 * time.Second), committed: 1010, applied: 210, syncs: [roles]int64{500, 400, 250}})
-	if want := (sample{committed: 500, applied: 100, lag: 800, syncs: [roles]float64{0.5, 2, 0.25}}); got != want {
+	first := reading{committed: 10}
+	burst := reading{at: first.at.Add(2 * time.Second), committed: 1010}
+	caughtUp := reading{at: first.at.Add(10 * time.Second), committed: 1010, syncs: [roles]int64{500, 2000, 250}}
+	got := between(first, burst, caughtUp)
+	if want := (sample{sustained: 100, burst: 500, syncs: [roles]float64{0.5, 2, 0.25}}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -34,20 +34,20 @@ type Group struct {
 }
 
 // New starts a group in the network that follows base, a sandbox's base address.
-func New(ctx context.Context, base string, options []string) (*Group, error) {
+func New(ctx context.Context, base string, settings bare.Settings) (*Group, error) {
 	dir, err := os.MkdirTemp("", "ha-group-")
 	if err != nil {
 		return nil, err
 	}
 	g := &Group{dir: dir}
-	if err := g.start(ctx, base, options); err != nil {
+	if err := g.start(ctx, base, settings); err != nil {
 		g.Close()
 		return nil, err
 	}
 	return g, nil
 }
 
-func (g *Group) start(ctx context.Context, base string, options []string) error {
+func (g *Group) start(ctx context.Context, base string, settings bare.Settings) error {
 	template := filepath.Join(g.dir, "template")
 	mysqld, err := bare.Template(ctx, template)
 	if err != nil {
@@ -65,11 +65,11 @@ func (g *Group) start(ctx context.Context, base string, options []string) error 
 		ips, seeds = append(ips, ip), append(seeds, fmt.Sprintf("127.0.0.1:%d", port+i)) // Group Replication accepts only an interface's address
 	}
 	for i, ip := range ips {
-		s := &bare.Server{Name: fmt.Sprintf("g%d", i+1), Mysqld: mysqld, Dir: filepath.Join(g.dir, fmt.Sprintf("g%d", i+1)), IP: ip, ID: i + 1,
-			Options: append([]string{"--super-read-only=ON", "--report-host=" + ip, "--plugin-load-add=group_replication.so",
-				"--loose-group-replication-group-name=" + name, "--loose-group-replication-start-on-boot=OFF",
-				"--loose-group-replication-local-address=" + seeds[i], "--loose-group-replication-group-seeds=" + strings.Join(seeds, ","),
-				"--loose-group-replication-ip-allowlist=127.0.0.0/8", "--loose-group-replication-recovery-get-public-key=ON"}, options...)}
+		s := &bare.Server{Name: fmt.Sprintf("g%d", i+1), Mysqld: mysqld, Dir: filepath.Join(g.dir, fmt.Sprintf("g%d", i+1)), IP: ip, ID: i + 1, Settings: settings}
+		s.Options = append([]string{"--super-read-only=ON", "--report-host=" + ip, "--plugin-load-add=group_replication.so",
+			"--loose-group-replication-group-name=" + name, "--loose-group-replication-start-on-boot=OFF",
+			"--loose-group-replication-local-address=" + seeds[i], "--loose-group-replication-group-seeds=" + strings.Join(seeds, ","),
+			"--loose-group-replication-ip-allowlist=127.0.0.0/8", "--loose-group-replication-recovery-get-public-key=ON"}, settings.Options...)
 		g.Servers = append(g.Servers, s)
 		if err := errors.Join(os.MkdirAll(s.Dir, 0o700), sandbox.CopyData(template, s.Data())); err != nil {
 			return err
@@ -87,8 +87,7 @@ func (g *Group) start(ctx context.Context, base string, options []string) error 
 			err = s.Exec(ctx, "START GROUP_REPLICATION")
 		}
 		if err != nil {
-			log, _ := os.ReadFile(filepath.Join(s.Dir, "log.err"))
-			return fmt.Errorf("%w\n%s", err, log[max(0, len(log)-2000):])
+			return fmt.Errorf("%w\n%s", err, s.LogTail())
 		}
 	}
 	return g.AwaitHealthy(ctx)

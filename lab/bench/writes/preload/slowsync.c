@@ -28,15 +28,16 @@ static int64_t now(void) {
 static int timed_sync(long call, int fd) {
 	if (!shared) return syscall(call, fd);
 	int result = 0;
-	int64_t began = now(), delay = __atomic_load_n(shared, __ATOMIC_RELAXED);
+	int64_t *own = shared + 3 * getpid();
+	int64_t began = now(), delay = __atomic_load_n(own + 2, __ATOMIC_RELAXED);
+	if (delay == 0) delay = __atomic_load_n(shared, __ATOMIC_RELAXED);
 	if (delay == 0) {
 		result = syscall(call, fd);
-	} else {
+	} else if (delay > 1) {
 		struct timespec t = {delay / 1000000000, delay % 1000000000};
 		while (nanosleep(&t, &t)) {
 		}
 	}
-	int64_t *own = shared + 2 * getpid();
 	__atomic_fetch_add(own, 1, __ATOMIC_RELAXED);
 	__atomic_fetch_add(own + 1, now() - began, __ATOMIC_RELAXED);
 	return result;

@@ -3,6 +3,7 @@ package binlog
 // The benchmark adds this file to package binlog when it builds ha. It mirrors ../preload/slowsync.c.
 
 import (
+	"cmp"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -30,15 +31,15 @@ var benchDisk = sync.OnceValue(func() []atomic.Int64 {
 
 func benchSync(realSync func() error) (err error) {
 	shared, began := benchDisk(), time.Now()
-	if delay := shared[0].Load(); delay == 0 {
+	own := shared[3*os.Getpid():]
+	if delay := cmp.Or(own[2].Load(), shared[0].Load()); delay == 0 {
 		err = realSync()
-	} else {
+	} else if delay > 1 {
 		// Unlike time.Sleep, this blocks the thread as a sync does, and uses the same timer as in mysqld.
 		t := syscall.NsecToTimespec(delay)
 		for syscall.Nanosleep(&t, &t) != nil {
 		}
 	}
-	own := shared[2*os.Getpid():]
 	own[0].Add(1)
 	own[1].Add(int64(time.Since(began)))
 	return err
