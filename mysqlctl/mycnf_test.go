@@ -1,6 +1,7 @@
 package mysqlctl_test
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -33,6 +34,30 @@ innodb_fast_shutdown = 2
 	}
 	must(t, n.StopFast(mysqltest.Ctx(t, 3*time.Minute)))
 	must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
+}
+
+// Only an option that the user has set changes a default, and having a my.cnf does not.
+//
+//ha:run mysql=ci mariadb=ci mysql-9=release
+func TestSameDefaultsWithMyCnf(t *testing.T) {
+	c := mysqltest.Config(t, t.TempDir())
+	variables := func() map[string]string {
+		n := mysqltest.Wrap(t, c)
+		must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
+		found := map[string]string{}
+		for _, name := range []string{"event_scheduler", "binlog_expire_logs_seconds", "innodb_log_writer_threads", "slave_parallel_workers", "slave_parallel_mode"} {
+			found[name] = n.Rows("SHOW GLOBAL VARIABLES LIKE '" + name + "'")
+		}
+		must(t, n.StopFast(mysqltest.Ctx(t, 3*time.Minute)))
+		return found
+	}
+	must(t, mysqltest.Wrap(t, c).Initialize(mysqltest.Ctx(t, 3*time.Minute)))
+	without := variables()
+	c.DefaultsFile = filepath.Join(filepath.Dir(c.DataDir), "my.cnf")
+	must(t, os.WriteFile(c.DefaultsFile, []byte("[mysqld]\nwait_timeout = 600\n"), 0o600))
+	if with := variables(); !maps.Equal(with, without) {
+		t.Errorf("with a my.cnf: %q\nwithout: %q", with, without)
+	}
 }
 
 // Initialize reports the cause of a failure, whichever error log my.cnf names.

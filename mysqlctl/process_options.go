@@ -60,12 +60,10 @@ func (s *StartOptions) startArgs(fl flavor.Flavor, initFile string, w ownSetting
 func (s *StartOptions) commandLine(fl flavor.Flavor, initFile string, w ownSettings, truncate bool) []string {
 	c := s.cfg
 	args := s.firstArgs()
-	if c.DefaultsFile == "" {
-		if fl.Has(flavor.Persist) {
-			args[0] = "--defaults-file=" + os.DevNull // --no-defaults would ignore persisted variables
-		}
-		args = append(args, fl.TuningOptions()...)
+	if c.DefaultsFile == "" && fl.Has(flavor.Persist) {
+		args[0] = "--defaults-file=" + os.DevNull // --no-defaults would ignore persisted variables
 	}
+	args = append(args, s.defaultArgs(fl)...)
 	args = append(args, "--max-relay-log-size="+strconv.Itoa(relayLogSize))
 	own, inherited := s.userOptions()
 	args = append(args, c.SharedArgs()...)

@@ -129,21 +129,19 @@ func (s *StartOptions) userArgs(fl flavor.Flavor, own []string, inherited []Inhe
 	if startsPaused(fl, all) {
 		args = append(args, "--event-scheduler=OFF")
 	}
-	return slices.Concat(s.applierArgs(fl, all), args, s.certificateArgs(fl, all), fl.PluginOptions(all))
+	return slices.Concat(args, s.certificateArgs(fl, all), fl.PluginOptions(all))
 }
 
-// applierArgs returns the options for a parallel applier, unless the user has chosen the number of its threads or let them
-// commit in any order. Writes are throttled to the speed of the applier, so a slow one would limit the primary.
-func (s *StartOptions) applierArgs(fl flavor.Flavor, configured option.Set) []string {
-	for name, o := range configured {
-		switch value := o.Value(); {
-		case strings.HasSuffix(name, "_parallel_workers"), name == "slave_parallel_threads", name == "gtid_domain_id",
-			strings.HasSuffix(name, "_parallel_type") && strings.EqualFold(value, "DATABASE"),
-			strings.HasSuffix(name, "_preserve_commit_order") && value != "1" && !strings.EqualFold(value, "ON"):
-			return nil
-		}
+// defaultArgs returns ha's defaults for what the user has not configured. It returns none if my.cnf cannot be read,
+// because they would override that file.
+func (s *StartOptions) defaultArgs(fl flavor.Flavor) []string {
+	ctx, cancel := context.WithTimeout(context.Background(), printDefaultsTimeout)
+	defer cancel()
+	all, err := configured(ctx, s.cfg)
+	if err != nil {
+		return nil
 	}
-	return fl.ApplierOptions(s.cfg.DefaultsFile != "")
+	return fl.DefaultOptions(all)
 }
 
 // userInitArgs returns the first arguments for mysqld --initialize, and the options to pass on its

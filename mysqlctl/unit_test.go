@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"ha/mysqlctl/flavor/detect"
+	"ha/mysqlctl/option"
 )
 
 func TestStartArgsOrder(t *testing.T) {
@@ -21,41 +22,41 @@ func TestStartArgsOrder(t *testing.T) {
 		if args[0] != "--defaults-file=/my.cnf" || slices.Index(args, "--super-read-only=ON") < slices.Index(args, "--super-read-only=OFF") {
 			t.Errorf("%s: the order of %q", version, args)
 		}
-		// Tuning options apply only without a my.cnf.
-		bare := New(Config{DataDir: "/none"}, nil).Options.startArgs(fl, "/init", ownSettings{})
-		for _, tuned := range fl.TuningOptions() {
-			if slices.Contains(args, tuned) || !slices.Contains(bare, tuned) {
-				t.Errorf("%s: %s: %q, without a my.cnf %q", version, tuned, args, bare)
-			}
-		}
 		if ours := slices.Index(args, "--max-relay-log-size=33554432"); ours < 0 || slices.Index(args, "--max-relay-log-size=0") < ours {
 			t.Errorf("%s: the user cannot override the size of relay logs: %q", version, args)
 		}
 	}
 }
 
-func TestParallelApplierUnlessConfigured(t *testing.T) {
+func TestDefaultsUnlessConfigured(t *testing.T) {
 	const mysql, mariadb = "8.4.2", "10.11.6-MariaDB"
 	for _, c := range []struct {
-		version, file, option string
+		version, option, name string
 		want                  bool
 	}{
-		{mysql, "/my.cnf", "--replica_preserve_commit_order=ON", true},
-		{mysql, "/my.cnf", "--slave-preserve-commit-order=0", false},
-		{mysql, "/my.cnf", "--loose-slave_parallel_workers=2", false},
-		{mysql, "", "--replica-parallel-type=database", false},
-		{mariadb, "", "--max-connections=500", true},
-		{mariadb, "", "--slave-parallel-threads=0", false},
-		{mariadb, "", "--gtid-domain-id=2", false},
-		{mariadb, "/my.cnf", "--max-connections=500", false},
+		{mysql, "--replica_preserve_commit_order=ON", "replica_parallel_workers", true},
+		{mysql, "--slave-preserve-commit-order=0", "replica_parallel_workers", false},
+		{mysql, "--loose-slave_parallel_workers=2", "replica_parallel_workers", false},
+		{mysql, "--replica-parallel-type=database", "replica_parallel_workers", false},
+		{mysql, "--skip-innodb-log-writer-threads", "innodb_log_writer_threads", false},
+		{mariadb, "--gtid-domain-id=2", "slave_parallel_threads", true},
+		{mariadb, "--slave-parallel-workers=0", "slave_parallel_threads", false},
+		{mariadb, "--slave-parallel-threads=4", "slave_parallel_mode", false},
+		{mariadb, "--slave-parallel-mode=optimistic", "slave_parallel_mode", false},
+		{mariadb, "--slave-parallel-mode=optimistic", "slave_parallel_threads", true},
+		{mariadb, "--max-connections=500", "binlog_expire_logs_seconds", true},
+		{mariadb, "--expire-logs-days=0", "binlog_expire_logs_seconds", false},
 	} {
 		fl, err := detect.ForVersion(c.version)
 		if err != nil {
 			t.Fatal(err)
 		}
-		args := New(Config{DataDir: "/none", DefaultsFile: c.file}, nil).Options.userArgs(fl, []string{c.option}, nil)
-		if slices.Contains(args, fl.ApplierOptions(false)[0]) != c.want {
+		args := New(Config{DataDir: "/none", Options: []string{c.option}}, nil).Options.defaultArgs(fl)
+		if option.Parse(args).Has(c.name) != c.want {
 			t.Errorf("%+v: %q", c, args)
+		}
+		if args := New(Config{DataDir: "/none", DefaultsFile: "/unreadable.cnf"}, nil).Options.defaultArgs(fl); args != nil {
+			t.Errorf("%q would override an unreadable my.cnf", args)
 		}
 	}
 }

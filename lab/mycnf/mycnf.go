@@ -1,5 +1,5 @@
 // Package mycnf has the option file of the clusters in tests and benchmarks. `ha setup` makes mysqld read the
-// distribution's my.cnf, and the agent chooses other defaults with such a file than without. Start at [Write].
+// distribution's my.cnf, so they do too. Start at [Write].
 package mycnf
 
 import (

@@ -31,10 +31,8 @@ type Server interface {
 	VolatileState(ctx context.Context, q Querier) (VolatileState, error)
 	// UnblockHosts returns the statement that admits the hosts that were blocked after too many connection errors.
 	UnblockHosts() string
-	// TuningOptions returns the options for a server that has no my.cnf.
-	TuningOptions() []string
-	// ApplierOptions returns the options for a server whose configuration says nothing about parallel replication.
-	ApplierOptions(hasMyCnf bool) []string
+	// DefaultOptions returns ha's defaults for what the user has not configured.
+	DefaultOptions(configured option.Set) []string
 	// PluginOptions returns a --plugin-load-add option for each extra plugin whose settings appear in configured.
 	PluginOptions(configured option.Set) []string
 	// Initializer describes how to fill an empty data directory.

@@ -62,18 +62,6 @@ func (server) VolatileState(ctx context.Context, q flavor.Querier) (v flavor.Vol
 
 func (server) UnblockHosts() string { return "FLUSH LOCAL HOSTS" }
 
-// TuningOptions sets MySQL's default retention of 30 days, because MariaDB's default keeps binary logs until the disk is full.
-func (server) TuningOptions() []string { return []string{"--binlog-expire-logs-seconds=2592000"} }
-
-// ApplierOptions enables a parallel applier, which shares the syncs of the binary log among transactions. Its mode is
-// the only one that keeps the order between GTID domains.
-func (server) ApplierOptions(hasMyCnf bool) []string {
-	if hasMyCnf {
-		return nil
-	}
-	return []string{"--slave-parallel-threads=8", "--slave-parallel-mode=minimal"}
-}
-
 func (server) PluginOptions(option.Set) []string { return nil }
 
 // Initializer removes the root accounts for other hosts than localhost, which would have no password either.

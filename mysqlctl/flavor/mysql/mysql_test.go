@@ -46,8 +46,8 @@ func TestDialects(t *testing.T) {
 		f := newMySQL(d)
 		args := f.RequiredOptions(flavor.Startup{InitFile: "/init"})
 		for tuned, want := range map[string]bool{"--loose-innodb-log-writer-threads=ON": true, "--replica-parallel-workers=16": d.atLeast(8, 0, 27)} {
-			if slices.Contains(args, tuned) || slices.Contains(slices.Concat(f.TuningOptions(), f.ApplierOptions(true)), tuned) != want {
-				t.Errorf("%s: %s: required %q, tuning %q", c.version, tuned, args, f.TuningOptions())
+			if slices.Contains(args, tuned) || slices.Contains(f.DefaultOptions(nil), tuned) != want {
+				t.Errorf("%s: %s: required %q, defaults %q", c.version, tuned, args, f.DefaultOptions(nil))
 			}
 		}
 		for _, arg := range []string{c.updates, "--loose-binlog-expire-logs-auto-purge=OFF"} {

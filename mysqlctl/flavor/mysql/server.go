@@ -101,21 +101,6 @@ func (serverPart) VolatileState(ctx context.Context, q flavor.Querier) (v flavor
 	return v, err
 }
 
-func (d serverPart) TuningOptions() []string {
-	// With fewer than 32 processors, MySQL 9 turns off the log writer threads by default. Commits then
-	// sometimes miss a wakeup and all stall for 100 ms, so turn the threads on.
-	return []string{"--event-scheduler=OFF", "--loose-innodb-log-writer-threads=ON"}
-}
-
-// ApplierOptions raises the number of workers where a parallel applier preserves the commit order by default. While all
-// workers wait for the disk, the applier spins looking for a free one. With the default of 4, that uses most of a processor.
-func (d serverPart) ApplierOptions(bool) []string {
-	if !d.atLeast(8, 0, 27) {
-		return nil
-	}
-	return []string{"--replica-parallel-workers=16"}
-}
-
 // PluginOptions loads the old semi-sync plugins if the configuration sets any of their options, which mysqld
 // would otherwise reject as unknown. RequiredOptions keeps these plugins disabled.
 func (d serverPart) PluginOptions(configured option.Set) (args []string) {
