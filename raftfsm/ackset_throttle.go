@@ -1,14 +1,23 @@
 package raftfsm
 
+import "time"
+
 // NegligibleBacklog is the number of unapplied transactions below which a replica counts as caught up.
 const NegligibleBacklog = 50
 
-// Throttling says whether a member with a backlog should delay its acknowledgements, and whether that slows the primary down.
+// Throttle says how a member with a backlog delays its acknowledgements.
+type Throttle struct {
+	Takeover   time.Duration // the limit on the time to apply the backlog; 0 means that nothing is delayed
+	Slows      bool          // false if other replicas release the commits meanwhile
+	Switchover bool          // a switchover is being prepared, so the backlog should be gone soon
+}
+
+// Throttling returns a member's Throttle.
 //
 // If enough other ackers have no backlog, they release the commits. The member then delays all the same, because the
 // checkpoints that show this are seconds old. It does not delay if commits would wait for it although another acker could
 // be promoted immediately, or if they wait for no replica at all.
-func (s *State) Throttling(id NodeID) (delays, slows bool) {
+func (s *State) Throttling(id NodeID) Throttle {
 	behind := func(id NodeID) uint64 { return s.Checkpoint(s.Primary).Beyond(s.Checkpoint(id)).Count() }
 	needed, ready := s.K, 0
 	for _, a := range s.Ackers {
@@ -19,8 +28,9 @@ func (s *State) Throttling(id NodeID) (delays, slows bool) {
 			ready++
 		}
 	}
-	if !s.IsAcker(id) || needed <= 0 {
-		return false, false
+	if !s.IsAcker(id) || needed <= 0 || ready > 0 && ready < needed {
+		return Throttle{}
 	}
-	return ready == 0 || ready >= needed, ready == 0
+	switchover := s.Request != nil && s.Request.Kind == RequestSwitchover
+	return Throttle{Takeover: s.Policy.TakeoverLimit(), Slows: ready == 0, Switchover: switchover}
 }

@@ -24,8 +24,8 @@ func TestThrottling(t *testing.T) {
 		c.other.ID = "c"
 		s := State{Primary: "a", K: c.k, Members: []Member{{ID: "a"}, {ID: "b"}, c.other}, Ackers: []Acker{{Node: "b"}, {Node: "c"}},
 			Checkpoints: []Checkpoint{{Node: "a", Set: all}, {Node: "b", Set: some}, {Node: "c", Set: c.has}}}
-		if delays, slows := s.Throttling("b"); delays != c.delays || slows != c.slows {
-			t.Errorf("%s: delays %t, slows %t", name, delays, slows)
+		if got := s.Throttling("b"); got.Takeover > 0 != c.delays || got.Slows != c.slows {
+			t.Errorf("%s: %+v", name, got)
 		}
 	}
 }

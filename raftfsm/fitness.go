@@ -337,7 +337,9 @@ func (d *judge) checkTarget(id NodeID) Refusal {
 	if r.Replica == nil {
 		return Refusal{Code: coded.CodeNotFollowing, Text: d.name(id) + " does not replicate from the primary"}
 	}
-	if lacks := p.Executed.Beyond(r.Executed).Count(); r.Replica.Lag > d.s.Policy.MaxAckerLag || lacks > maxSwitchoverBacklog {
+	lacks := p.Executed.Beyond(r.Executed).Count()
+	appliesInTime := d.v.Node(id).Rate * d.s.Policy.TakeoverLimit().Seconds() // the throttle allows such a backlog
+	if r.Replica.Lag > d.s.Policy.MaxAckerLag || lacks > max(maxSwitchoverBacklog, uint64(appliesInTime)) {
 		return Refusal{Code: coded.CodeBehind, Text: fmt.Sprintf("%s lacks %d transactions", d.name(id), lacks)}
 	}
 	return Refusal{}

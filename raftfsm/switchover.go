@@ -16,7 +16,7 @@ type switchoverPlanner struct {
 	replication replicationPlanner
 }
 
-// maxSwitchoverBacklog is how many transactions the target may lack when a switchover starts.
+// maxSwitchoverBacklog is how many transactions the target may lack when a switchover starts, however slow it is.
 const maxSwitchoverBacklog = 10 * maxEntryBacklog
 
 // PlanSwitchover returns the request for a switchover to a member, or to the best one if to is empty. The

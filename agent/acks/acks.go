@@ -51,10 +51,8 @@ type Config struct {
 	Wanted func() bool
 	// Dismissed reports whether the recorded ack set excludes this node.
 	Dismissed func() bool
-	// TakeoverLimit returns the limit on this replica's takeover time, or 0 if slowing the primary would not help.
-	// The closer the replica's backlog comes to that limit, the longer the agent delays each acknowledgement.
-	// slows is false if other replicas release the commits meanwhile.
-	TakeoverLimit func() (limit time.Duration, slows bool)
+	// Throttle returns how far this replica may fall behind before the agent delays its acknowledgements.
+	Throttle func() raftfsm.Throttle
 	// Account returns this node's replication account.
 	Account func() (user, password string)
 }
@@ -104,7 +102,7 @@ func New(c Config) (*Server, error) {
 	c.Log.LocalUUID = s.owner.text
 	c.Log.Held = func() gtid.Set { return *s.executed.Load() }
 	c.Log.AwaitReceived = s.awaitReceived
-	c.Log.Pause = s.throttle.delay
+	c.Log.Pause = func(transactions int) time.Duration { return s.throttle.delay(time.Now(), transactions) }
 	if s.own, err = agentlog.Open(c.Log); err != nil {
 		return nil, err
 	}
@@ -154,12 +152,12 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 	if !s.acking.Load() {
 		return st, nil
 	}
-	most, slows := s.cfg.TakeoverLimit()
+	limit := s.cfg.Throttle()
 	if st.ReplicaAckWanted { // if mysqld acknowledges too, delaying the agent would not slow the commits
-		most = 0
+		limit.Takeover = 0
 	}
 	runs := st.Replica != nil && st.Replica.SQLState == "Yes"
-	s.throttle.observe(time.Now(), st.Executed.Count(), st.Executed.Union(st.Received).Beyond(st.Executed).Count(), runs, most)
+	s.throttle.observe(time.Now(), st.Executed.Count(), st.Executed.Union(st.Received).Beyond(st.Executed).Count(), runs, limit)
 	_, connected := s.own.Receives()
 	st.OnlyAgentAcks = !st.ReplicaAckWanted
 	if before := cmp.Or(probing, s.probe.channel.Load()); before != nil && connected {
@@ -167,7 +165,7 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 	}
 	st.ReplicaAckWanted, st.ReplicaAck = true, st.ReplicaAck || connected
 	if connected && st.Replica != nil {
-		if slows {
+		if limit.Slows {
 			s.throttle.report(&st)
 		}
 		st.Replica = s.withAgentStatus(*st.Replica)

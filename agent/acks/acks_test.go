@@ -21,6 +21,7 @@ import (
 	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
+	"ha/raftfsm"
 )
 
 //ha:package mysql=test mariadb=long mysql-9=release
@@ -41,8 +42,9 @@ func newRig(t *testing.T) *rig {
 	r := &rig{t: t, a: nodes[0], b: nodes[1]}
 	mysqltest.Primary(t, 0, r.a)
 	r.wanted.Store(true)
-	r.cfg = Config{Mysqld: mysqld.Of(r.b.Server), Wanted: r.wanted.Load, Dismissed: r.dismissed.Load, TakeoverLimit: func() (time.Duration, bool) { return time.Minute, true },
-		Account: func() (string, string) { return r.a.Source().User, r.a.Source().Password },
+	r.cfg = Config{Mysqld: mysqld.Of(r.b.Server), Wanted: r.wanted.Load, Dismissed: r.dismissed.Load,
+		Throttle: func() raftfsm.Throttle { return raftfsm.Throttle{Takeover: time.Minute, Slows: true} },
+		Account:  func() (string, string) { return r.a.Source().User, r.a.Source().Password },
 		Log: agentlog.Config{Dir: t.TempDir(), Marks: []string{t.TempDir()}, Host: "127.0.0.1", ServerID: func() uint32 { return 77 }, Log: mysqltest.Logger(t),
 			Password: func(user string) (string, bool) {
 				return r.a.Source().Password, user == r.a.Source().User && !r.refuses.Load()

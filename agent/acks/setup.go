@@ -89,12 +89,9 @@ func Attach(env *component.Env, md *mysqld.Server, usedID func() uint32, sourceT
 			s, n := env.Cluster.State(), env.Node()
 			return n != nil && s.Dismissed(env.ID, n.Report().Token)
 		},
-		TakeoverLimit: func() (time.Duration, bool) {
+		Throttle: func() raftfsm.Throttle {
 			s := env.Cluster.State()
-			if delays, slows := s.Throttling(env.ID); delays {
-				return s.Policy.TakeoverLimit(), slows
-			}
-			return 0, false
+			return s.Throttling(env.ID)
 		},
 		Account: func() (user, password string) {
 			s := env.Cluster.State()

@@ -13,17 +13,21 @@ import (
 )
 
 const (
-	// throttleFrom is the fraction of max_takeover above which the time to apply the backlog triggers throttling.
-	throttleFrom = 0.03
-	// throttleFull is the fraction at which the delay may reach maxPause.
-	throttleFull = 0.5
-	// firstPause is the delay with which throttling begins. It doubles with each poll that finds it too short, so that a
-	// burst or a wrong estimate of the applier's speed costs clients only milliseconds.
-	firstPause = 2 * time.Millisecond
+	// settleAt is the fraction of max_takeover at which the backlog settles under a lasting overload. The rest is for
+	// the other steps of a failover, and for errors in the estimate of the applier's speed.
+	settleAt = 0.6
+	// switchoverBacklog replaces that before a switchover, whose pause includes the backlog.
+	switchoverBacklog = 100 * time.Millisecond
+
+	// These are the fractions of the applier's speed that clients keep while its backlog is too large.
+	overloadShare   = 0.25
+	blockedShare    = 0.75 // the backlog is from one long statement, and may take minutes
+	switchoverShare = 0.1
+
+	// maxCredit is how much unused time commits may make up for, so that jitter alone causes no delay.
+	maxCredit = 50 * time.Millisecond
 	// maxPause is the longest delay of an acknowledgement.
 	maxPause = time.Second
-	// blockedAfter is how long the applier may go without finishing a transaction before it counts as blocked.
-	blockedAfter = 2 * time.Second
 	// shownPause is the shortest delay of acknowledgements that is reported as a problem.
 	shownPause = 5 * time.Millisecond
 	// shownAfter is how long such delays must recur before they are reported, and be absent before the report ends.
@@ -32,28 +36,56 @@ const (
 	yieldFor = 2 * time.Second
 )
 
-// throttle slows the primary's commits by delaying acknowledgements when the replica's applier falls behind, so
-// that the takeover time stays short. It adds no delay while the applier is blocked by a long statement or a lock,
-// because fewer writes would not help then.
+// throttle slows the primary's commits when the replica's applier falls behind, so that the takeover time stays short.
+// It spaces the acknowledgements evenly, at a rate that falls with the backlog and equals the applier's at the target.
+// It adds no delay while the applier is blocked by a long statement or a lock, because fewer writes would not help then.
 type throttle struct {
-	mu                  sync.Mutex
-	began               time.Time
-	meter               raftfsm.ApplyMeter
-	executed            uint64
-	moved               time.Time // when the applier last finished a transaction or was idle
-	pause               time.Duration
-	ceiling             time.Duration // the current limit of pause
-	slowFrom, slowUntil time.Time     // the first and the last of a series of noticeable delays
+	mu         sync.Mutex
+	meter      speedMeter
+	wasBlocked bool // the backlog has been above the target since the applier was blocked
+
+	speed    float64       // the transactions that the applier finishes in a second; 0 while nothing is delayed
+	target   time.Duration // the backlog at which clients get that speed
+	minShare float64
+	drained  time.Time // when the applier will have finished what has been received
+	lastAck  time.Time
+
+	pause               time.Duration // the last noticeable delay
+	slowFrom, slowUntil time.Time     // the first and the last of a series of those
 	yields              time.Time     // until this time, acknowledgements are delayed so that mysqld can catch up
 }
 
-func (p *throttle) delay() time.Duration {
+// delay returns how long to delay the acknowledgement of so many more transactions.
+func (p *throttle) delay(now time.Time, transactions int) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if time.Now().Before(p.yields) {
+	if now.Before(p.yields) {
 		return yieldPause
 	}
-	return p.pause
+	if p.speed == 0 || transactions == 0 {
+		return 0
+	}
+	work := seconds(float64(transactions) / p.speed)
+	p.drained = latest(p.drained, now).Add(work)
+	room := p.target.Seconds() / p.drained.Sub(now).Seconds()
+	share := max(room*room*room, p.minShare) // the power keeps the rate high until the target is near
+
+	due := latest(p.lastAck, now.Add(-maxCredit)).Add(seconds(work.Seconds() / share))
+	pause := min(due.Sub(now), maxPause)
+	p.lastAck = now.Add(pause)
+	if pause >= shownPause {
+		p.pause, p.slowUntil = pause, p.lastAck
+	}
+	return max(pause, 0)
+}
+
+func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+
+func latest(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }
 
 // yield delays acknowledgements for yieldFor, which slows the primary's commits while mysqld catches up.
@@ -67,43 +99,36 @@ func (p *throttle) yield(now time.Time) {
 func (p *throttle) release() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.pause, p.ceiling, p.yields, p.slowFrom = 0, 0, time.Time{}, p.slowUntil
+	p.speed, p.yields, p.slowFrom = 0, time.Time{}, p.slowUntil
 }
 
-// observe measures the applier's speed while it is making progress, and computes the delay of acknowledgements.
-// most is the limit on the takeover time; 0 turns the delay off.
-func (p *throttle) observe(now time.Time, executed, backlog uint64, runs bool, most time.Duration) {
+// observe measures the applier's speed and its backlog.
+func (p *throttle) observe(now time.Time, executed, backlog uint64, runs bool, limit raftfsm.Throttle) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.began.IsZero() {
-		p.began, p.moved = now, now
-	}
-	var latest float64 // the applier's speed since the last poll, which the meter ignores if the applier may have been idle
-	if executed > p.executed && now.After(p.moved) {
-		latest = float64(executed-p.executed) / now.Sub(p.moved).Seconds()
-	}
-	shrinks := backlog+(executed-p.executed)/4 < p.meter.Backlog // clients write a quarter less than is applied
-	if executed != p.executed || backlog == 0 {
-		p.executed, p.moved = executed, now
-	}
-	moves := runs && now.Sub(p.moved) < blockedAfter
-	p.meter.Update(now.Sub(p.began), executed, backlog, moves)
-	var needed time.Duration
-	if most > 0 && moves && backlog >= raftfsm.NegligibleBacklog && p.meter.Rate > 0 {
-		late := float64(backlog)/max(p.meter.Rate, latest)/most.Seconds() - throttleFrom
-		needed = time.Duration(min(max(0, late/(throttleFull-throttleFrom)), 1) * float64(maxPause))
-	}
-	if needed <= p.ceiling {
-		p.ceiling = max(needed, p.ceiling*9/10)
-	} else if latest > 0 && !shrinks {
-		p.ceiling = min(needed, max(2*p.ceiling, firstPause))
-	}
-	p.pause = min(needed, p.ceiling)
 	if now.Sub(p.slowUntil) > shownAfter {
 		p.slowFrom = now
 	}
-	if p.pause >= shownPause {
-		p.slowUntil = now
+	blocked := p.meter.update(now, executed, backlog, runs)
+	p.wasBlocked = p.wasBlocked || blocked
+	p.speed = p.meter.speed()
+	if limit.Takeover == 0 || backlog < raftfsm.NegligibleBacklog {
+		p.speed, p.wasBlocked = 0, false
+	}
+	if p.speed == 0 {
+		return
+	}
+	takeover := seconds(float64(backlog) / p.speed)
+	p.drained = now.Add(takeover)
+	p.target = seconds(settleAt * limit.Takeover.Seconds())
+	p.wasBlocked = p.wasBlocked && takeover > p.target
+	switch {
+	case limit.Switchover:
+		p.target, p.minShare = switchoverBacklog, switchoverShare
+	case p.wasBlocked:
+		p.minShare = blockedShare
+	default:
+		p.minShare = overloadShare
 	}
 }
 
@@ -113,7 +138,7 @@ func (p *throttle) report(st *mysqlctl.Status) {
 	defer p.mu.Unlock()
 	if p.slowUntil.Sub(p.slowFrom) >= shownAfter {
 		st.Problems = append(st.Problems, mysqlctl.Problem{Code: coded.CodeThrottled, Text: fmt.Sprintf(
-			"acknowledgements are delayed by up to %s to slow down writes, so that this replica can become the primary within max_takeover: the replica applies %.0f transactions a second and has a backlog of %d",
-			p.ceiling.Round(time.Millisecond), p.meter.Rate, p.meter.Backlog)})
+			"acknowledgements are delayed by %s to slow down writes, so that this replica can become the primary within max_takeover: the replica applies %.0f transactions a second and has a backlog of %d",
+			p.pause.Round(time.Millisecond), p.meter.speed(), p.meter.backlog)})
 	}
 }

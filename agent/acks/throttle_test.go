@@ -1,22 +1,162 @@
 package acks
 
 import (
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
 	"ha/internal/coded"
 	"ha/mysqlctl"
+	"ha/raftfsm"
 )
 
-// An applier that is often idle because there are few writes does not count as slow.
-func TestThrottleWithFastApplier(t *testing.T) {
-	var p throttle
-	now, executed := time.Now(), uint64(0)
-	for i := range 200 {
-		now, executed = now.Add(200*time.Millisecond), executed+5
-		if p.observe(now, executed, uint64(i%40), true, 5*time.Second); p.delay() != 0 {
-			t.Fatalf("acknowledgements are delayed by %s", p.delay())
+const pollEvery = 200 * time.Millisecond
+
+// workload is a primary whose clients commit in groups, and a replica with a throttle.
+type workload struct {
+	throttle
+	limit  raftfsm.Throttle
+	random *rand.Rand
+	// offered and applies are the transactions that the clients could commit, and the replica can apply, in a second.
+	offered, applies float64
+
+	now, polled       time.Time
+	executed, backlog float64
+}
+
+func newWorkload(seed uint64, offered, applies float64) *workload {
+	now := time.Now()
+	return &workload{limit: raftfsm.Throttle{Takeover: 5 * time.Second}, random: rand.New(rand.NewPCG(seed, 0)),
+		offered: offered, applies: applies, now: now, polled: now}
+}
+
+// outcome is what the clients and a failover would have seen.
+type outcome struct {
+	rate     float64
+	delayed  time.Duration   // in all
+	commits  []time.Duration // sorted
+	takeover time.Duration   // the longest
+}
+
+func (w *workload) run(period time.Duration) (o outcome) {
+	const group = 16
+	for end := w.now.Add(period); w.now.Before(end); {
+		natural := seconds(group / w.offered)
+		w.pass(natural)
+		w.backlog += group
+		pause := w.delay(w.now, group)
+		w.pass(pause)
+		o.rate += group / period.Seconds()
+		o.delayed += pause
+		o.commits = append(o.commits, natural+pause)
+		if w.applies > 0 {
+			o.takeover = max(o.takeover, w.takeover())
 		}
+	}
+	slices.Sort(o.commits)
+	return o
+}
+
+func (w *workload) takeover() time.Duration { return seconds(w.backlog / w.applies) }
+
+// pass lets the replica apply, at a speed that varies by a half from one moment to the next.
+func (w *workload) pass(period time.Duration) {
+	for period > 0 {
+		step := min(period, w.polled.Add(pollEvery).Sub(w.now))
+		applied := min(w.backlog, w.applies*(0.5+w.random.Float64())*step.Seconds())
+		w.executed += applied
+		w.backlog -= applied
+		w.now = w.now.Add(step)
+		period -= step
+		if w.now.Sub(w.polled) == pollEvery {
+			w.polled = w.now
+			w.observe(w.now, uint64(w.executed), uint64(w.backlog), true, w.limit)
+		}
+	}
+}
+
+func (w *workload) reported() bool {
+	var st mysqlctl.Status
+	w.report(&st)
+	return len(st.Problems) == 1 && st.Problems[0].Code == coded.CodeThrottled
+}
+
+func TestBurstIsNotThrottled(t *testing.T) {
+	w := newWorkload(1, 1500, 1000)
+	if o := w.run(3 * time.Second); o.delayed > 0 {
+		t.Errorf("commits were delayed by %s for a backlog of %s", o.delayed, o.takeover)
+	}
+}
+
+func TestLastingOverloadIsEven(t *testing.T) {
+	for seed := range uint64(30) {
+		applies := []float64{200, 1000, 5000}[seed%3]
+		w := newWorkload(seed, applies*[]float64{1.5, 2, 3, 5, 8}[seed%5], applies)
+		start, o := w.run(15*time.Second), w.run(time.Minute)
+		median, p99 := o.commits[len(o.commits)/2], o.commits[len(o.commits)*99/100]
+		if p99 > 2*median || o.rate < 0.9*applies {
+			t.Errorf("seed %d: %.0f commits a second for an applier of %.0f, p50 %s, p99 %s", seed, o.rate, applies, median, p99)
+		}
+		if longest := max(start.takeover, o.takeover); longest > 4500*time.Millisecond || w.takeover() < w.limit.Takeover/2 {
+			t.Errorf("seed %d: a takeover needs %s, and needed up to %s", seed, w.takeover(), longest)
+		}
+		if applies <= 1000 && !w.reported() {
+			t.Errorf("seed %d: the throttling is not reported", seed)
+		}
+		w.offered = applies / 2
+		w.run(10 * time.Second)
+		if o := w.run(5 * time.Second); o.delayed > 0 || w.reported() {
+			t.Errorf("seed %d: after the overload, commits were delayed by %s; reported: %t", seed, o.delayed, w.reported())
+		}
+	}
+}
+
+// A replica that was fast before, as on smaller transactions, gets no more backlog than one that was always slow.
+func TestThrottleForgetsFormerSpeed(t *testing.T) {
+	w := newWorkload(1, 25000, 20000)
+	w.run(3 * time.Second)
+	w.offered = 100
+	w.run(5 * time.Second)
+	w.offered, w.applies = 1700, 350
+	if o := w.run(20 * time.Second); o.takeover > 4500*time.Millisecond {
+		t.Errorf("a takeover needed up to %s", o.takeover)
+	}
+}
+
+// The pause of a switchover includes the backlog that remains when its target has applied the earlier one.
+func TestSwitchoverEndsTheBacklog(t *testing.T) {
+	w := newWorkload(1, 3000, 1000)
+	w.run(20 * time.Second)
+	w.limit.Switchover = true
+	w.run(w.takeover())
+	if w.takeover() > 700*time.Millisecond {
+		t.Errorf("the backlog still needs %s", w.takeover())
+	}
+}
+
+// One long statement throttles an ordinary load neither while it runs nor while the replica catches up.
+func TestLongStatementDoesNotThrottle(t *testing.T) {
+	w := newWorkload(1, 1500, 1000)
+	w.run(2 * time.Second)
+	w.offered = 400
+	w.run(5 * time.Second)
+	w.applies = 0
+	during := w.run(time.Minute)
+	w.applies = 1000
+	after := w.run(time.Minute)
+	if during.delayed > 0 || after.delayed > 0 || w.takeover() > time.Second {
+		t.Errorf("commits were delayed by %s during it and by %s after it; the backlog needs %s", during.delayed, after.delayed, w.takeover())
+	}
+}
+
+// The speed at which large transactions were applied says nothing about the small ones that follow.
+func TestThrottleAfterLargeTransactions(t *testing.T) {
+	w := newWorkload(1, 5, 5)
+	w.run(time.Minute)
+	w.offered, w.applies = 1500, 1400
+	if o := w.run(3 * time.Second); o.delayed > 0 {
+		t.Errorf("commits were delayed by %s", o.delayed)
 	}
 }
 
@@ -33,94 +173,13 @@ func TestThrottleWithLateApplier(t *testing.T) {
 		{0, 1000, 30, false},
 		{1500 * time.Millisecond, 1000, 600, false},
 		{20 * time.Millisecond, 1010, 600, true},
-		{200 * time.Millisecond, 1700, 0, true},
-		{200 * time.Millisecond, 1720, 60, true},
+		{pollEvery, 1700, 0, true},
+		{pollEvery, 1720, 60, true},
 	} {
 		now = now.Add(l.after)
-		p.observe(now, l.executed, l.backlog, l.runs, 5*time.Second)
+		p.observe(now, l.executed, l.backlog, l.runs, raftfsm.Throttle{Takeover: 5 * time.Second})
 	}
-	if p.delay() != 0 {
-		t.Errorf("acknowledgements are delayed by %s", p.delay())
-	}
-}
-
-// Writers five times as fast as the applier are slowed to its speed well before the takeover limit is
-// reached, and keep making progress.
-func TestPace(t *testing.T) {
-	const most, step, writers, applies = 5 * time.Second, 200 * time.Millisecond, 32, 500.0
-	var p throttle
-	now := time.Now()
-	var executed, backlog float64
-	for i := range 5 * 60 {
-		commits := writers / (0.013 + p.delay().Seconds()) * step.Seconds()
-		applied := min(backlog+commits, applies*step.Seconds())
-		executed, backlog, now = executed+applied, backlog+commits-applied, now.Add(step)
-		p.observe(now, uint64(executed), uint64(backlog), true, most)
-		if drain := backlog / applies; drain > most.Seconds() || i > 50 && drain > 0.7 {
-			t.Fatalf("a takeover would take %.1f s", drain)
-		}
-	}
-	if rate := writers / (0.013 + p.delay().Seconds()); rate < applies*0.9 {
-		t.Errorf("%.0f commits a second, and the replica applies %.0f", rate, applies)
-	}
-	for range 100 {
-		now, executed = now.Add(step), executed+1
-		p.observe(now, uint64(executed), 0, true, most)
-	}
-	if p.delay() != 0 {
-		t.Errorf("acknowledgements are delayed by %s with nothing to apply", p.delay())
-	}
-}
-
-// One long statement in the applier throttles writers neither while it runs nor afterwards. Actual
-// throttling appears in the status.
-func TestThrottleWithLongStatement(t *testing.T) {
-	const most, step = 10 * time.Second, 200 * time.Millisecond
-	var p throttle
-	now, executed := time.Now(), uint64(0)
-	look := func(applied, backlog uint64) {
-		now, executed = now.Add(step), executed+applied
-		p.observe(now, executed, backlog, true, most)
-	}
-	said := func() bool {
-		var st mysqlctl.Status
-		p.report(&st)
-		return len(st.Problems) == 1 && st.Problems[0].Code == coded.CodeThrottled
-	}
-	for range 20 {
-		look(100, 110)
-	}
-	for i := range uint64(225) {
-		if look(0, 200+20*i); p.delay() != 0 || said() {
-			t.Fatalf("held back by %s after %s of one statement", p.delay(), time.Duration(i)*step)
-		}
-	}
-	if look(100, 500); p.delay() != 0 {
-		t.Errorf("held back by %s while the backlog shrinks", p.delay())
-	}
-	if look(100, 5000); p.delay() != firstPause || said() {
-		t.Errorf("held back by %s at the start of a burst; reported: %t", p.delay(), said())
-	}
-	for range 20 {
-		look(100, 5000)
-	}
-	if p.delay() != maxPause || !said() {
-		t.Errorf("held back by %s for what takes ten seconds to apply; reported: %t", p.delay(), said())
-	}
-}
-
-// The speed at which large transactions were applied says nothing about the small ones that follow.
-func TestThrottleAfterLargeTransactions(t *testing.T) {
-	var p throttle
-	now, executed := time.Now(), uint64(0)
-	for i := range 100 {
-		applied, backlog := uint64(1), uint64(10)
-		if i > 20 {
-			applied, backlog = 300, 100
-		}
-		now, executed = now.Add(200*time.Millisecond), executed+applied
-		if p.observe(now, executed, backlog, true, 5*time.Second); p.delay() != 0 {
-			t.Fatalf("acknowledgements are delayed by %s", p.delay())
-		}
+	if pause := p.delay(now, 100); pause != 0 {
+		t.Errorf("acknowledgements are delayed by %s", pause)
 	}
 }

@@ -100,6 +100,7 @@ type acker struct {
 	on           bool
 	log          string             // the UUID that the log had when the connection began
 	unsynced     []*binlog.TxHeader // transactions written since the last sync
+	unacked      int                // transactions received since the last acknowledgement
 	events       *binlog.Decoder
 	pos, acked   binlog.SourcePosition
 	due          bool
@@ -126,6 +127,9 @@ func (a *acker) write(ctx context.Context, p binlog.Piece) error {
 		return err
 	}
 	a.due = a.due || p.NeedsAck
+	if e.Begins != nil && a.on {
+		a.unacked++
+	}
 	if e.Idle { // acknowledge again when the source is idle, in case the last acknowledgement was lost
 		a.due = a.due || a.on && a.pos != a.acked
 	}
@@ -240,7 +244,7 @@ const publishEvery = 50 * time.Millisecond
 func (a *acker) sendAck() error {
 	l := a.l
 	if l.cfg.Pause != nil {
-		if d := l.cfg.Pause(); d > 0 {
+		if d := l.cfg.Pause(a.unacked); d > 0 {
 			select {
 			case <-a.done:
 				return nil
@@ -249,7 +253,7 @@ func (a *acker) sendAck() error {
 			}
 		}
 	}
-	a.due, a.acked = false, a.pos
+	a.due, a.acked, a.unacked = false, a.pos, 0
 	return a.to.Acknowledge(a.pos.File, a.pos.Offset)
 }
 

@@ -22,6 +22,8 @@ const (
 	maxSpread = 4
 )
 
+var takeoverLimit = new(raftfsm.DefaultPolicy()).TakeoverLimit()
+
 // overload is the result of a failover at full load.
 type overload struct {
 	gap    time.Duration
@@ -59,9 +61,8 @@ func measureFailovers(ctx context.Context, p plan, d *disk, st *stage.Stage) (ve
 				return verdicts, fmt.Errorf("%s: %w", c, err)
 			}
 		}
-		limit := new(raftfsm.DefaultPolicy()).TakeoverLimit()
 		verdicts = append(verdicts,
-			verdictOf(gap <= limit, "%s: the longest of %d took %.0f ms, and no row was lost; the goal is at most %s", c, 2*p.kills, ms(gap), limit),
+			verdictOf(gap <= takeoverLimit, "%s: the longest of %d took %.0f ms, and no row was lost; the goal is at most %s", c, 2*p.kills, ms(gap), takeoverLimit),
 			verdictOf(spread <= maxSpread, "%s: p99 was up to %.1f times the median; the goal is at most %d", c, spread, maxSpread))
 	}
 	return verdicts, nil
@@ -95,6 +96,10 @@ func killAtFullLoad(ctx context.Context, st *stage.Stage, d *disk, onReplicas, a
 	took := commitTimes(l.Acks(), time.Now().Add(-after/2))
 	p50, p99 := stage.Percentile(took, 50), stage.Percentile(took, 99)
 	f, err := load.Outage(ctx, l, old, func() error { _, err := st.Kill(old, sandbox.KillMysqld); return err })
+	var steps stage.Timeline
+	if (err != nil || f.Gap > takeoverLimit) && steps.Note(ctx, st) == nil {
+		fmt.Print(&steps)
+	}
 	if err != nil {
 		return o, err
 	}
