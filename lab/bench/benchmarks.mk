@@ -11,8 +11,8 @@ bench-failover: deps ## client outage when the primary dies; options: LOG, HOSTS
 bench-shutdown: deps ## client outage when the primary's mysqld is shut down
 	go run ./lab/bench/failover -stop 20 -stop-all 10
 
-bench-switchover: deps ## client outage in a switchover, compared with a script
-	go run ./lab/bench/switchover
+bench-switchover: deps ## client outage in a switchover, compared with a script; option: AGAINST
+	go run ./lab/bench/switchover -against '$(AGAINST)'
 
 SWITCHOVERS ?= 100
 JOBS ?= 5
@@ -38,12 +38,13 @@ bench-backup: deps ## backups of SIZE=5 GB, compared with tar, zstd, age and res
 	@scripts/deps.sh bench-backup
 	@status=0; for name in $(or $(CASES),compare files large); do go run ./lab/bench/backup -case $$name -size $(SIZE) -keep '$(KEEP)' || status=1; done; exit $$status
 
-bench-writes: deps ## writes compared with stock semi-sync and Group Replication (needs cc, 25 minutes); option: FLAGS
+bench-writes: deps ## writes compared with semi-sync, Galera and Group Replication (needs cc, 15 minutes); option: FLAGS
 	@scripts/deps.sh bench-writes
 	go run ./lab/bench/writes $(FLAGS)
 
-bench-overhead: deps ## inserts and CPU time per commit with ha and with stock semi-sync (needs cc)
-	go run ./lab/bench/writes -columns ha,semisync -workloads insert -clients 16 -syncs disk -rounds 20
+bench-overhead: deps ## what each difference between ha and stock semi-sync costs (needs cc); option: FLAGS
+	go run ./lab/bench/writes -goals=false -workloads insert -for 2s -rounds 10 $(FLAGS) \
+		-columns xenon,xenon+tls,xenon+ps,xenon+streams,xenon+polls,xenon+appliers,xenon+syncs,ha-agent-syncs,ha-replica-syncs
 
 bench-idle: deps ## resource use of an idle cluster
 	go run ./lab/bench/idle
@@ -65,5 +66,6 @@ ORCHESTRATOR ?=
 XENON ?=
 MYSYNC ?=
 ZOOKEEPER ?= /usr/share/zookeeper/bin/zkServer.sh
-bench-peers: deps ## ha, Group Replication and other tools under the same faults (15 minutes)
-	go run ./lab/bench/peers -orchestrator '$(ORCHESTRATOR)' -xenon '$(XENON)' -mysync '$(MYSYNC)' -zookeeper '$(ZOOKEEPER)'
+bench-peers: deps ## ha, Group Replication or Galera, and other tools under the same faults (15 minutes); option: FLAGS
+	@$(if $(on_mariadb),scripts/deps.sh bench-writes)
+	go run ./lab/bench/peers $(FLAGS) -orchestrator '$(ORCHESTRATOR)' -xenon '$(XENON)' -mysync '$(MYSYNC)' -zookeeper '$(ZOOKEEPER)'

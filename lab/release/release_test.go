@@ -69,6 +69,12 @@ func TestFailoverIsAsFastAsInTheLastRelease(t *testing.T) {
 }
 
 //ha:run mysql=release mariadb=release alone
+func TestSwitchoverIsAsFastAsInTheLastRelease(t *testing.T) {
+	mysqltest.Mysqld(t)
+	run(t, build(t, "ha/lab/bench/switchover"), "-against", stage.BuildRelease(t, lastRelease), "-at-most", "1.1", "-writers", "8")
+}
+
+//ha:run mysql=release mariadb=release alone
 func TestCorpus(t *testing.T) {
 	needHosts(t)
 	run(t, "make", "corpus", "SIZE=100", "FLAVOR="+mysqltest.ByFlavor(t, "mysql", "mariadb"))

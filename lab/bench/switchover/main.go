@@ -39,6 +39,8 @@ func run(ctx context.Context) error {
 	rate := flag.Int("rate", 200, "total rows per second with more than 8 writers; if it is too high, the target falls behind")
 	base := flag.String("base-address", "127.0.62.0", "base address of the sandbox; the bare servers use the next network")
 	binary := flag.String("ha", "", "path of ha; built if empty")
+	against := flag.String("against", "", "path of another build of ha, whose cluster takes the place of the script")
+	most := flag.Float64("at-most", wantRatio, "the goal for the ratio of the medians")
 	explained := flag.Duration("explain", 500*time.Millisecond, "print the agents' logs for any gap longer than this")
 	flag.Parse()
 	writers, err := numbers(*list)
@@ -61,13 +63,29 @@ func run(ctx context.Context) error {
 	}
 	defer ha.stop()
 	var script *side
-	if *bareRounds > 0 {
+	switch {
+	case *against != "":
+		next, err := bare.Address(*base, 0)
+		if err != nil {
+			return err
+		}
+		other, err := stage.Up(ctx, *against, next)
+		if err != nil {
+			return err
+		}
+		defer other.Down()
+		script = byAgents(other, *explained)
+		script.name = "the other build"
+	case *bareRounds > 0:
 		c, err := bare.New(ctx, *base)
 		if err != nil {
 			return fmt.Errorf("bare semi-sync: %w", err)
 		}
 		defer c.Close()
 		script = byScript(c)
+	}
+	if script != nil {
+		script.goal = *most
 		if err := script.prepare(ctx); err != nil {
 			return err
 		}
@@ -148,9 +166,9 @@ func compare(ctx context.Context, ha, script *side, writers, rounds, bareRounds 
 	errs := []error{stage.Steady(plain.gaps, wantSteady), stage.Steady(idle.gaps, wantSteady)}
 	if len(bare.gaps) > 0 {
 		ratio := stage.Compare(plain.gaps, bare.gaps)
-		fmt.Printf("the same by a script, with bare semi-sync: %s\n", &bare)
+		fmt.Printf("the same by %s: %s\n", script.name, &bare)
 		fmt.Printf("ratio of p50, %s: %s; of the slowest writer's: %s\n", with, ratio, stage.Compare(plain.worst, bare.worst))
-		errs = append(errs, ratio.AtMost(wantRatio, "the script's p50"))
+		errs = append(errs, ratio.AtMost(script.goal, "the p50 of "+script.name))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return verdict{fmt.Errorf("%s: %w", with, err)}

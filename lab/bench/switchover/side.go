@@ -15,6 +15,8 @@ import (
 
 // side is one of the two clusters being compared. Its writers pause during the other's turn.
 type side struct {
+	name    string
+	goal    float64 // the most that ha's median may be, as a multiple of this side's
 	servers []load.Server
 	load    *load.Load // nil: none yet
 	writers int
@@ -65,7 +67,7 @@ func byAgents(st *stage.Stage, tooLong time.Duration) *side {
 // byScript returns the side for bare servers, which shows the cost of the machine and MySQL alone.
 func byScript(c *bare.Cluster) *side {
 	primary := c.Servers[0]
-	return &side{servers: c.Load(),
+	return &side{name: "a script with bare semi-sync", servers: c.Load(),
 		exec: func(ctx context.Context, statement string) error {
 			for _, s := range c.Servers {
 				if err := s.Exec(ctx, statement); err != nil {

@@ -28,8 +28,10 @@ type column struct {
 	borrowed bool // the servers belong to another column
 	// count returns how many transactions a server has executed.
 	count func(context.Context, *sql.DB) (uint64, error)
-	stage *stage.Stage
-	stop  func()
+	// beside, if set, runs during each turn.
+	beside func(context.Context) error
+	stage  *stage.Stage
+	stop   func()
 }
 
 type server struct {

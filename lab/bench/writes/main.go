@@ -50,7 +50,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	at := site{base: p.base}
+	at := site{flavor: flavor, base: p.base}
 	if at.binary, err = build(ctx, dir); err != nil {
 		return err
 	}

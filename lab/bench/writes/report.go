@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"strings"
 
 	"ha/lab/stage"
 )
@@ -58,6 +59,9 @@ func (r results) print(c cell) {
 			byRole(func(s sample) [roles]float64 { return s.cpu }))
 		if k.name != byHA {
 			fmt.Printf(" %-20s %s", r.ratio(sustained, k.name), r.ratio(burst, k.name))
+		}
+		if strings.HasPrefix(k.name, byXenon+"+") && r[byXenon] != nil {
+			fmt.Printf("; sustained to xenon %s", pairedRatio(r.values(k.name, sustained.of), r.values(byXenon, sustained.of)))
 		}
 		fmt.Println()
 	}

@@ -50,6 +50,10 @@ func (c *column) turn(ctx context.Context, d *disk, what cell, period time.Durat
 	}
 	defer d.set(noSync)
 	defer d.override(c.unsynced, noSync)()
+	if c.beside != nil {
+		stop := startBeside(ctx, c.beside)
+		defer func() { err = errors.Join(err, stop()) }()
+	}
 	first, err := c.read(ctx, d)
 	if err != nil {
 		return s, err
@@ -84,6 +88,24 @@ func (c *column) turn(ctx context.Context, d *disk, what cell, period time.Durat
 		return s, errors.New("no sync of the primary or of the agents was counted: commits stalled, or the syncs bypass the benchmark")
 	}
 	return s, c.checkAcknowledged(ctx)
+}
+
+// startBeside runs work until stop is called, which returns an error if work had ended before.
+func startBeside(ctx context.Context, work func(context.Context) error) (stop func() error) {
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan error, 1)
+	go func() {
+		err := work(ctx)
+		if ctx.Err() != nil {
+			ended <- nil
+			return
+		}
+		ended <- errors.Join(errors.New("the work beside the load has ended early"), err)
+	}()
+	return func() error {
+		cancel()
+		return <-ended
+	}
 }
 
 // watch reads the counters of a running load after some time.
