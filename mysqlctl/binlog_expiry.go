@@ -3,6 +3,7 @@ package mysqlctl
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -62,6 +63,20 @@ func (s *StartOptions) expiryArgs(fl flavor.Flavor, args []string) []string {
 		return nil
 	}
 	return []string{overwrite}
+}
+
+// keepsLogsBeyond reports whether the server has never had a retention under ha, and has binary logs older than age.
+// Its owner may rely on those, so a default must not delete them.
+func (s *Files) keepsLogsBeyond(age time.Duration) bool {
+	if saved, err := s.savedRetention(); err == nil && saved > 0 {
+		return false
+	}
+	files, err := s.binlogFiles()
+	if err != nil || len(files) == 0 {
+		return false
+	}
+	oldest, err := os.Stat(files[0])
+	return err == nil && time.Since(oldest.ModTime()) > age
 }
 
 func (s *Files) saveRetention(after time.Duration) error {

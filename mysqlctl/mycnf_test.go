@@ -60,6 +60,31 @@ func TestSameDefaultsWithMyCnf(t *testing.T) {
 	}
 }
 
+// A server that has kept its binary logs for longer than the default retention goes on keeping them.
+//
+//ha:run mariadb=ci
+func TestDefaultRetentionDeletesNoOldLog(t *testing.T) {
+	if !mysqltest.OnMariaDB(t) {
+		t.Skip("only MariaDB keeps its logs forever by default")
+	}
+	c := mysqltest.Config(t, t.TempDir())
+	earlier := mysqltest.Wrap(t, c.WithOptions("--binlog-expire-logs-seconds=0"))
+	must(t, earlier.Initialize(mysqltest.Ctx(t, 3*time.Minute)))
+	must(t, earlier.Start(mysqltest.Ctx(t, 3*time.Minute)))
+	oldest := earlier.Value("SELECT @@log_bin_basename") + ".000001"
+	must(t, earlier.Stop(mysqltest.Ctx(t, 3*time.Minute)))
+	lastYear := time.Now().AddDate(-1, 0, 0)
+	must(t, os.Chtimes(oldest, lastYear, lastYear))
+
+	n := mysqltest.Wrap(t, c)
+	must(t, n.Start(mysqltest.Ctx(t, 3*time.Minute)))
+	after, err := n.Binlogs.TakePurging(mysqltest.Ctx(t, time.Minute))
+	must(t, err)
+	if _, err := os.Stat(oldest); err != nil || after != 0 {
+		t.Errorf("the retention is %s; %v", after, err)
+	}
+}
+
 // Initialize reports the cause of a failure, whichever error log my.cnf names.
 func TestInitializeReportsFailure(t *testing.T) {
 	c := mysqltest.Config(t, t.TempDir())

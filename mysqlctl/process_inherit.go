@@ -91,7 +91,6 @@ func (s *StartOptions) Inheritance(ctx context.Context, args, env, discard []str
 		return in, err
 	}
 	in.keepLogNames(s, own, running)
-	in.keepRetention(s.conn.flavor(), own, running)
 	if err := in.addOtherLosses(ctx, s, running, env); err != nil {
 		return in, err
 	}
@@ -241,15 +240,6 @@ func (in *Inheritance) keepLogNames(s *StartOptions, own []string, running map[s
 	if now := running["log_bin_basename"]; all.Has("log_bin") && all.Text("log_bin") == "" && filepath.IsAbs(now) && s.files.relative(now) != s.files.wantedBinary(all).Base {
 		in.Options = slices.DeleteFunc(in.Options, func(i Inherited) bool { return i.Name() == "log_bin" })
 		in.keep("--log-bin="+s.files.relative(now), own, false)
-	}
-}
-
-// keepRetention records that the server keeps its binary logs forever, if ha's default would delete them.
-func (in *Inheritance) keepRetention(fl flavor.Flavor, own []string, running map[string]string) {
-	const retention = "binlog_expire_logs_seconds"
-	defaults := option.Parse(fl.DefaultOptions(option.Parse(slices.Concat(own, inheritedArgs(in.Options)))))
-	if defaults.Has(retention) && running["log_bin"] == "ON" && running[retention] == "0" {
-		in.keep(string(option.New(retention, "0")), own, false)
 	}
 }
 

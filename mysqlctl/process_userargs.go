@@ -141,7 +141,11 @@ func (s *StartOptions) defaultArgs(fl flavor.Flavor) []string {
 	if err != nil {
 		return nil
 	}
-	return fl.DefaultOptions(all)
+	defaults := fl.DefaultOptions(all)
+	if after, _ := fl.ConfiguredRetention(defaults); after > 0 && s.files.keepsLogsBeyond(after) {
+		return slices.DeleteFunc(defaults, func(arg string) bool { return option.Name(arg) == "binlog_expire_logs_seconds" })
+	}
+	return defaults
 }
 
 // userInitArgs returns the first arguments for mysqld --initialize, and the options to pass on its

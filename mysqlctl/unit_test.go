@@ -43,7 +43,8 @@ func TestDefaultsUnlessConfigured(t *testing.T) {
 		{mariadb, "--slave-parallel-workers=0", "slave_parallel_threads", false},
 		{mariadb, "--slave-parallel-threads=4", "slave_parallel_mode", false},
 		{mariadb, "--slave-parallel-mode=optimistic", "slave_parallel_mode", false},
-		{mariadb, "--slave-parallel-mode=optimistic", "slave_parallel_threads", true},
+		{mariadb, "--slave-parallel-mode=optimistic", "slave_parallel_threads", false},
+		{mariadb, "--slave-parallel-mode=MINIMAL", "slave_parallel_threads", true},
 		{mariadb, "--max-connections=500", "binlog_expire_logs_seconds", true},
 		{mariadb, "--expire-logs-days=0", "binlog_expire_logs_seconds", false},
 	} {

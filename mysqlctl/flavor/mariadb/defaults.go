@@ -2,6 +2,7 @@ package mariadb
 
 import (
 	"slices"
+	"strings"
 
 	"ha/mysqlctl/option"
 )
@@ -13,11 +14,9 @@ func (server) DefaultOptions(configured option.Set) (options []string) {
 		options = append(options, "--binlog-expire-logs-seconds=2592000")
 	}
 	// A parallel applier shares its syncs among transactions. Only this mode keeps the order between GTID domains.
-	if !setsAny("slave_parallel_threads", "slave_parallel_workers") {
-		options = append(options, "--slave-parallel-threads=16")
-		if !setsAny("slave_parallel_mode") {
-			options = append(options, "--slave-parallel-mode=minimal")
-		}
+	otherMode := setsAny("slave_parallel_mode") && !strings.EqualFold(configured.Text("slave_parallel_mode"), "minimal")
+	if !otherMode && !setsAny("slave_parallel_threads", "slave_parallel_workers") {
+		options = append(options, "--slave-parallel-threads=16", "--slave-parallel-mode=minimal")
 	}
 	return options
 }
