@@ -138,3 +138,46 @@ func (h *history) isolateBeyondLease(primary *bubbleHost) {
 		h.t.Errorf("%v: %s is still writable after its lease", h.now(), primary.name)
 	}
 }
+
+// The throttle lets a backlog stand, which neither a switchover nor a failover may stumble over.
+func TestBubbleChangesOfPrimaryUnderOverload(t *testing.T) {
+	for seed, flavor := range []string{"MariaDB", "MySQL"} {
+		t.Run(flavor, func(t *testing.T) {
+			inHistory(t, seed, clusterShapes[0], func(h *history) {
+				h.changeUnderOverload("a switchover", 1500*time.Millisecond, func(*bubbleHost) { h.switchOver(&bubbleHost{}) })
+				h.changeUnderOverload("a failover", new(raftfsm.DefaultPolicy()).TakeoverLimit(), h.killMysqld)
+			})
+		})
+	}
+}
+
+func (h *history) changeUnderOverload(what string, outage time.Duration, change func(primary *bubbleHost)) {
+	primary, before := h.calm()
+	for _, host := range h.servers() {
+		host.db.Set(func(s *nodetest.State) { s.ApplyTime = 40 * time.Millisecond })
+	}
+	var began time.Duration
+	h.underLoad(primary, 20*time.Millisecond, func() {
+		h.pass(10 * time.Second)
+		began = h.now()
+		change(primary)
+		h.within(30*time.Second, what+" has ended", func() (bool, string) {
+			c, s := h.coordinator()
+			return c != nil && s.Epoch > before.Epoch && s.Phase == raftfsm.PhaseSettled, fmt.Sprint(s.Epoch, s.Phase)
+		})
+	})
+	ended := h.now()
+	_, after := h.coordinator()
+	if after.Epoch != before.Epoch+1 || after.Primary == before.Primary {
+		h.t.Errorf("%s has led to epoch %d of %s", what, after.Epoch, after.Name(after.Primary))
+	}
+	lastOnOld := began
+	for _, row := range h.acked(began) {
+		if row.on == primary {
+			lastOnOld = row.at
+		}
+	}
+	if ended-lastOnOld > outage {
+		h.t.Errorf("%s has stopped writes for %v", what, ended-lastOnOld)
+	}
+}

@@ -7,7 +7,7 @@ const NegligibleBacklog = 50
 
 // Throttle says how a member with a backlog delays its acknowledgements.
 type Throttle struct {
-	Takeover   time.Duration // the limit on the time to apply the backlog; 0 means that nothing is delayed
+	Lag        time.Duration // the time that the backlog may take; 0 means that nothing is delayed
 	Slows      bool          // false if other replicas release the commits meanwhile
 	Switchover bool          // a switchover is being prepared, so the backlog should be gone soon
 }
@@ -16,7 +16,7 @@ type Throttle struct {
 //
 // If enough other ackers have no backlog, they release the commits. The member then delays all the same, because the
 // checkpoints that show this are seconds old. It does not delay if commits would wait for it although another acker could
-// be promoted immediately, or if they wait for no replica at all.
+// be promoted immediately, if they wait for no replica at all, or while the primary changes.
 func (s *State) Throttling(id NodeID) Throttle {
 	behind := func(id NodeID) uint64 { return s.Checkpoint(s.Primary).Beyond(s.Checkpoint(id)).Count() }
 	needed, ready := s.K, 0
@@ -28,9 +28,9 @@ func (s *State) Throttling(id NodeID) Throttle {
 			ready++
 		}
 	}
-	if !s.IsAcker(id) || needed <= 0 || ready > 0 && ready < needed {
+	if s.Phase != PhaseSettled || !s.IsAcker(id) || needed <= 0 || ready > 0 && ready < needed {
 		return Throttle{}
 	}
 	switchover := s.Request != nil && s.Request.Kind == RequestSwitchover
-	return Throttle{Takeover: s.Policy.TakeoverLimit(), Slows: ready == 0, Switchover: switchover}
+	return Throttle{Lag: s.Policy.ThrottledLag(), Slows: ready == 0, Switchover: switchover}
 }

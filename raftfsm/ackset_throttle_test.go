@@ -1,7 +1,9 @@
 package raftfsm
 
 import (
+	"cmp"
 	"testing"
+	"time"
 
 	"ha/mysqlctl/gtid"
 )
@@ -22,10 +24,19 @@ func TestThrottling(t *testing.T) {
 		"commits wait for no replica":     {0, Member{}, some, false, false},
 	} {
 		c.other.ID = "c"
-		s := State{Primary: "a", K: c.k, Members: []Member{{ID: "a"}, {ID: "b"}, c.other}, Ackers: []Acker{{Node: "b"}, {Node: "c"}},
+		s := State{Phase: PhaseSettled, Primary: "a", K: c.k, Members: []Member{{ID: "a"}, {ID: "b"}, c.other}, Ackers: []Acker{{Node: "b"}, {Node: "c"}},
 			Checkpoints: []Checkpoint{{Node: "a", Set: all}, {Node: "b", Set: some}, {Node: "c", Set: c.has}}}
-		if got := s.Throttling("b"); got.Takeover > 0 != c.delays || got.Slows != c.slows {
+		if got := s.Throttling("b"); got.Lag > 0 != c.delays || got.Slows != c.slows {
 			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+func TestThrottledReplicaStaysHealthy(t *testing.T) {
+	for _, p := range []Policy{{}, {MaxTakeover: time.Minute, MaxAckerLag: 30 * time.Second}, {MaxAckerLag: 2 * time.Second}} {
+		entersAckSetUpTo := cmp.Or(p.MaxAckerLag, DefaultPolicy().MaxAckerLag) / 2
+		if lag := p.ThrottledLag(); lag <= 0 || lag >= p.TakeoverLimit() || lag >= entersAckSetUpTo {
+			t.Errorf("max_takeover=%s, max_acker_lag=%s: a lag of %s", p.MaxTakeover, p.MaxAckerLag, lag)
 		}
 	}
 }

@@ -50,6 +50,13 @@ const defaultMaxTakeover = 5 * time.Second
 // TakeoverLimit returns MaxTakeover, or its default.
 func (p *Policy) TakeoverLimit() time.Duration { return cmp.Or(p.MaxTakeover, defaultMaxTakeover) }
 
+// ThrottledLag returns the time that a replica's backlog takes once writers are throttled. The rest of MaxTakeover is
+// for the other steps of a failover, and for errors in the estimate. It stays well below MaxAckerLag, so that such a
+// replica still counts as healthy.
+func (p *Policy) ThrottledLag() time.Duration {
+	return min(p.TakeoverLimit()*6/10, cmp.Or(p.MaxAckerLag, DefaultPolicy().MaxAckerLag)/4)
+}
+
 // Policy holds the cluster-wide settings that operators can change. In JSON, durations are in nanoseconds.
 type Policy struct {
 	// Acks is how many acknowledgements a commit should wait for. A negative value means half of the data members.

@@ -143,11 +143,20 @@ func (d switchoverPlanner) prepare(p *NodeView) bool {
 	d.accounts.unlockOnReplicas(p) // the account of an acker that moves to the target may be locked there
 	d.explain("preparing to hand over to %s", to.Name)
 	d.recheck(50 * time.Millisecond)
-	if ready && !d.awaitsRouters(r, p) && !d.catchesUpAgain(p) {
+	if ready && !d.awaitsBacklog(r) && !d.awaitsRouters(r, p) && !d.catchesUpAgain(p) {
 		d.out.Do = nil
 		d.revoke(switchoverTo(to.Name))
 	}
 	return true
+}
+
+// awaitsBacklog reports whether the target has so much left to apply that clients would wait for it after the seal. Its
+// agent throttles the writers meanwhile. Where it cannot, the switchover is tried after half of its time.
+func (d switchoverPlanner) awaitsBacklog(r *Request) bool {
+	const short = maxSwitchoverDrain / 2
+	n := d.v.Node(r.Target)
+	lags := n.Report != nil && n.Report.Replica != nil && n.Report.Replica.Lag > short
+	return lags && n.Drain() > short && d.v.RequestAge < r.Timeout/2
 }
 
 // readyValidFor is how long a target counts as caught up.

@@ -46,13 +46,15 @@ const (
 // Config configures a Server.
 type Config struct {
 	Mysqld *mysqld.Server
-	Log    agentlog.Config // New sets its OnLost, LocalUUID, Held, AwaitReceived and Pause
+	Log    agentlog.Config // New sets its OnLost, LocalUUID, Held, AwaitReceived and Pace
 	// Wanted reports whether the acks_by setting calls for the agent, instead of mysqld, to acknowledge commits.
 	Wanted func() bool
 	// Dismissed reports whether the recorded ack set excludes this node.
 	Dismissed func() bool
 	// Throttle returns how far this replica may fall behind before the agent delays its acknowledgements.
 	Throttle func() raftfsm.Throttle
+	// PrimaryChanges reports whether a failover or a switchover has closed the epoch.
+	PrimaryChanges func() bool
 	// Account returns this node's replication account.
 	Account func() (user, password string)
 }
@@ -102,7 +104,7 @@ func New(c Config) (*Server, error) {
 	c.Log.LocalUUID = s.owner.text
 	c.Log.Held = func() gtid.Set { return *s.executed.Load() }
 	c.Log.AwaitReceived = s.awaitReceived
-	c.Log.Pause = func(transactions int) time.Duration { return s.throttle.delay(time.Now(), transactions) }
+	c.Log.Pace = s.pace
 	if s.own, err = agentlog.Open(c.Log); err != nil {
 		return nil, err
 	}
@@ -154,7 +156,7 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 	}
 	limit := s.cfg.Throttle()
 	if st.ReplicaAckWanted { // if mysqld acknowledges too, delaying the agent would not slow the commits
-		limit.Takeover = 0
+		limit.Lag = 0
 	}
 	runs := st.Replica != nil && st.Replica.SQLState == "Yes"
 	s.throttle.observe(time.Now(), st.Executed.Count(), st.Executed.Union(st.Received).Beyond(st.Executed).Count(), runs, limit)

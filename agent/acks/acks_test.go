@@ -43,8 +43,8 @@ func newRig(t *testing.T) *rig {
 	mysqltest.Primary(t, 0, r.a)
 	r.wanted.Store(true)
 	r.cfg = Config{Mysqld: mysqld.Of(r.b.Server), Wanted: r.wanted.Load, Dismissed: r.dismissed.Load,
-		Throttle: func() raftfsm.Throttle { return raftfsm.Throttle{Takeover: time.Minute, Slows: true} },
-		Account:  func() (string, string) { return r.a.Source().User, r.a.Source().Password },
+		Throttle: func() raftfsm.Throttle { return raftfsm.Throttle{Lag: time.Minute, Slows: true} }, PrimaryChanges: func() bool { return false },
+		Account: func() (string, string) { return r.a.Source().User, r.a.Source().Password },
 		Log: agentlog.Config{Dir: t.TempDir(), Marks: []string{t.TempDir()}, Host: "127.0.0.1", ServerID: func() uint32 { return 77 }, Log: mysqltest.Logger(t),
 			Password: func(user string) (string, bool) {
 				return r.a.Source().Password, user == r.a.Source().User && !r.refuses.Load()

@@ -93,6 +93,7 @@ func Attach(env *component.Env, md *mysqld.Server, usedID func() uint32, sourceT
 			s := env.Cluster.State()
 			return s.Throttling(env.ID)
 		},
+		PrimaryChanges: func() bool { return env.Cluster.State().Phase != raftfsm.PhaseSettled },
 		Account: func() (user, password string) {
 			s := env.Cluster.State()
 			m, _ := s.Member(env.ID)

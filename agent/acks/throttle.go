@@ -13,10 +13,7 @@ import (
 )
 
 const (
-	// settleAt is the fraction of max_takeover at which the backlog settles under a lasting overload. The rest is for
-	// the other steps of a failover, and for errors in the estimate of the applier's speed.
-	settleAt = 0.6
-	// switchoverBacklog replaces that before a switchover, whose pause includes the backlog.
+	// switchoverBacklog is the target for the backlog before a switchover, whose pause includes it.
 	switchoverBacklog = 100 * time.Millisecond
 
 	// These are the fractions of the applier's speed that clients keep while its backlog is too large.
@@ -28,6 +25,8 @@ const (
 	maxCredit = 50 * time.Millisecond
 	// maxPause is the longest delay of an acknowledgement.
 	maxPause = time.Second
+	// pauseStep is how often a delay checks whether it is still wanted.
+	pauseStep = 20 * time.Millisecond
 	// shownPause is the shortest delay of acknowledgements that is reported as a problem.
 	shownPause = 5 * time.Millisecond
 	// shownAfter is how long such delays must recur before they are reported, and be absent before the report ends.
@@ -55,6 +54,20 @@ type throttle struct {
 	yields              time.Time     // until this time, acknowledgements are delayed so that mysqld can catch up
 }
 
+// pace delays the acknowledgement of so many more transactions. The delay ends early when the primary begins to change,
+// because a seal waits for the last commits, and a promotion for the first.
+func (s *Server) pace(done <-chan struct{}, transactions int) {
+	now := time.Now()
+	due := now.Add(s.throttle.delay(now, transactions))
+	for time.Now().Before(due) && !s.cfg.PrimaryChanges() {
+		select {
+		case <-done:
+			return
+		case <-time.After(min(time.Until(due), pauseStep)):
+		}
+	}
+}
+
 // delay returns how long to delay the acknowledgement of so many more transactions.
 func (p *throttle) delay(now time.Time, transactions int) time.Duration {
 	p.mu.Lock()
@@ -71,7 +84,7 @@ func (p *throttle) delay(now time.Time, transactions int) time.Duration {
 	share := max(room*room*room, p.minShare) // the power keeps the rate high until the target is near
 
 	due := latest(p.lastAck, now.Add(-maxCredit)).Add(seconds(work.Seconds() / share))
-	pause := min(due.Sub(now), maxPause)
+	pause := min(due.Sub(now), p.meter.trustedPause(), maxPause)
 	p.lastAck = now.Add(pause)
 	if pause >= shownPause {
 		p.pause, p.slowUntil = pause, p.lastAck
@@ -112,7 +125,7 @@ func (p *throttle) observe(now time.Time, executed, backlog uint64, runs bool, l
 	blocked := p.meter.update(now, executed, backlog, runs)
 	p.wasBlocked = p.wasBlocked || blocked
 	p.speed = p.meter.speed()
-	if limit.Takeover == 0 || backlog < raftfsm.NegligibleBacklog {
+	if limit.Lag == 0 || backlog == 0 {
 		p.speed, p.wasBlocked = 0, false
 	}
 	if p.speed == 0 {
@@ -120,7 +133,7 @@ func (p *throttle) observe(now time.Time, executed, backlog uint64, runs bool, l
 	}
 	takeover := seconds(float64(backlog) / p.speed)
 	p.drained = now.Add(takeover)
-	p.target = seconds(settleAt * limit.Takeover.Seconds())
+	p.target = limit.Lag
 	p.wasBlocked = p.wasBlocked && takeover > p.target
 	switch {
 	case limit.Switchover:

@@ -7,6 +7,8 @@ const (
 	speedWindow = 2 * time.Second
 	// blockedAfter is how long the applier may go without finishing a transaction before it counts as blocked.
 	blockedAfter = 2 * time.Second
+	// pausePerTransaction is how much longer a delay may be for each transaction that has been measured.
+	pausePerTransaction = 2 * time.Millisecond
 )
 
 // speedMeter measures an applier while it is busy. It forgets what it measured before the applier was idle or blocked,
@@ -14,6 +16,8 @@ const (
 type speedMeter struct {
 	polls   []appliedAt // those of the window that found progress, oldest first
 	backlog uint64      // at the last poll
+	// intervals and transactions count what has been measured since the applier was last idle or blocked.
+	intervals, transactions uint64
 }
 
 type appliedAt struct {
@@ -27,7 +31,7 @@ func (m *speedMeter) update(now time.Time, executed, backlog uint64, runs bool) 
 	m.backlog = backlog
 	poll := appliedAt{now, executed}
 	if len(m.polls) == 0 || before == 0 || !runs {
-		m.polls = []appliedAt{poll}
+		m.restart(poll)
 		return !runs
 	}
 	last := m.polls[len(m.polls)-1]
@@ -35,17 +39,31 @@ func (m *speedMeter) update(now time.Time, executed, backlog uint64, runs bool) 
 	mayHaveIdled := executed < last.executed || executed-last.executed >= before
 	switch {
 	case executed == last.executed && blocked:
-		m.polls = []appliedAt{last}
+		m.restart(last)
 	case executed == last.executed:
 	case blocked || mayHaveIdled:
-		m.polls = []appliedAt{poll}
+		m.restart(poll)
 	default:
 		m.polls = append(m.polls, poll)
+		m.intervals++
+		m.transactions += executed - last.executed
 	}
 	for len(m.polls) > 2 && now.Sub(m.polls[1].at) >= speedWindow {
 		m.polls = m.polls[1:]
 	}
 	return blocked
+}
+
+func (m *speedMeter) restart(from appliedAt) {
+	m.polls = []appliedAt{from}
+	m.intervals, m.transactions = 0, 0
+}
+
+// trustedPause returns the longest delay that the measurements justify. A few slow transactions say little about those
+// behind them, so it begins at milliseconds and at least doubles with each interval.
+func (m *speedMeter) trustedPause() time.Duration {
+	const enough = 10 // doublings to reach maxPause
+	return pausePerTransaction * time.Duration(max(m.transactions, 1<<min(m.intervals, enough)))
 }
 
 // speed returns the transactions that the applier finishes in a second, or 0 if that is not known.

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ha/internal/coded"
@@ -27,7 +28,7 @@ type workload struct {
 
 func newWorkload(seed uint64, offered, applies float64) *workload {
 	now := time.Now()
-	return &workload{limit: raftfsm.Throttle{Takeover: 5 * time.Second}, random: rand.New(rand.NewPCG(seed, 0)),
+	return &workload{limit: raftfsm.Throttle{Lag: new(raftfsm.DefaultPolicy()).ThrottledLag()}, random: rand.New(rand.NewPCG(seed, 0)),
 		offered: offered, applies: applies, now: now, polled: now}
 }
 
@@ -98,7 +99,7 @@ func TestLastingOverloadIsEven(t *testing.T) {
 		if p99 > 2*median || o.rate < 0.9*applies {
 			t.Errorf("seed %d: %.0f commits a second for an applier of %.0f, p50 %s, p99 %s", seed, o.rate, applies, median, p99)
 		}
-		if longest := max(start.takeover, o.takeover); longest > 4500*time.Millisecond || w.takeover() < w.limit.Takeover/2 {
+		if longest := max(start.takeover, o.takeover); longest > 4500*time.Millisecond || w.takeover() < 2500*time.Millisecond {
 			t.Errorf("seed %d: a takeover needs %s, and needed up to %s", seed, w.takeover(), longest)
 		}
 		if applies <= 1000 && !w.reported() {
@@ -150,6 +151,27 @@ func TestLongStatementDoesNotThrottle(t *testing.T) {
 	}
 }
 
+// A few slow transactions in a row do not stall the small ones behind them.
+func TestFewSlowTransactionsDoNotThrottle(t *testing.T) {
+	w := newWorkload(1, 125, 1000)
+	w.run(5 * time.Second)
+	w.applies = 0.8
+	if o := w.run(4 * time.Second); o.commits[len(o.commits)-1] > 200*time.Millisecond {
+		t.Errorf("a commit took %s", o.commits[len(o.commits)-1])
+	}
+}
+
+func TestDelayEndsWhenThePrimaryChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		s := Server{cfg: Config{PrimaryChanges: func() bool { return time.Since(began) >= pauseStep }}}
+		s.throttle.yield(began)
+		if s.pace(nil, 1); time.Since(began) != pauseStep {
+			t.Errorf("the delay took %s", time.Since(began))
+		}
+	})
+}
+
 // The speed at which large transactions were applied says nothing about the small ones that follow.
 func TestThrottleAfterLargeTransactions(t *testing.T) {
 	w := newWorkload(1, 5, 5)
@@ -177,7 +199,7 @@ func TestThrottleWithLateApplier(t *testing.T) {
 		{pollEvery, 1720, 60, true},
 	} {
 		now = now.Add(l.after)
-		p.observe(now, l.executed, l.backlog, l.runs, raftfsm.Throttle{Takeover: 5 * time.Second})
+		p.observe(now, l.executed, l.backlog, l.runs, raftfsm.Throttle{Lag: new(raftfsm.DefaultPolicy()).ThrottledLag()})
 	}
 	if pause := p.delay(now, 100); pause != 0 {
 		t.Errorf("acknowledgements are delayed by %s", pause)

@@ -58,12 +58,12 @@ func (c Cluster) Obstacle(id raftfsm.NodeID) string {
 	return ""
 }
 
-// maxLag is the lag up to which a replica has caught up.
-const maxLag = 2 * time.Second
+// lagMargin is how much more than a throttled replica one may lag that has caught up.
+const lagMargin = 2 * time.Second
 
-// CaughtUp reports whether a member could take over reads or writes without delay.
+// CaughtUp reports whether a member is as current as a replica under load can be.
 func (c Cluster) CaughtUp(id raftfsm.NodeID) bool {
-	return id == c.State.Primary || c.replicates(id) && c.Reports[id].Replica.Lag <= maxLag
+	return id == c.State.Primary || c.replicates(id) && c.Reports[id].Replica.Lag <= c.State.Policy.ThrottledLag()+lagMargin
 }
 
 // NotBack describes a node that r has restarted and that is not fully in service, or returns "". It includes nodes

@@ -22,7 +22,7 @@ func (m *Mysqld) ackDelay() (delay int64, acks bool) {
 	case l.byMysqld:
 		return yieldPause, true
 	case l.pause > 0:
-		if m.w.machine.State.Throttling(m.node).Takeover > 0 {
+		if m.w.machine.State.Throttling(m.node).Lag > 0 {
 			return l.pause, true
 		}
 	}

@@ -76,8 +76,8 @@ type Config struct {
 	// AwaitReceived, if set, is called before the log completes a change to a nontransactional table. It waits until the local
 	// mysqld has received that transaction, and returns all that it has received.
 	AwaitReceived func(context.Context, *binlog.TxHeader) (gtid.Set, error)
-	// Pause, if set, returns how long to delay the acknowledgement of so many more transactions.
-	Pause func(transactions int) time.Duration
+	// Pace, if set, may delay the acknowledgement of so many more transactions, but not after done is closed.
+	Pace func(done <-chan struct{}, transactions int)
 	// Password returns the password of a member's replication account.
 	Password func(user string) (password string, known bool)
 	// TLS returns the TLS configuration for connecting to a source, or nil to connect without TLS.

@@ -240,17 +240,16 @@ func (a *acker) recordSynced() (wanted bool, err error) {
 // publishEvery is how often the reported GTID set is refreshed under load. Computing a large set is slow.
 const publishEvery = 50 * time.Millisecond
 
-// sendAck sends the acknowledgement, after the delay that Config.Pause asks for.
+// sendAck sends the acknowledgement, after the delay of Config.Pace.
 func (a *acker) sendAck() error {
-	l := a.l
-	if l.cfg.Pause != nil {
-		if d := l.cfg.Pause(a.unacked); d > 0 {
-			select {
-			case <-a.done:
-				return nil
-			case <-time.After(d):
-				a.synced = time.Now() // the data that arrives during the delay is synced and acknowledged together
-			}
+	if pace := a.l.cfg.Pace; pace != nil {
+		began := time.Now()
+		pace(a.done, a.unacked)
+		a.synced = a.synced.Add(time.Since(began)) // the data that arrives during the delay is synced and acknowledged together
+		select {
+		case <-a.done:
+			return nil
+		default:
 		}
 	}
 	a.due, a.acked, a.unacked = false, a.pos, 0
