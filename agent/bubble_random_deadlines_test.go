@@ -141,8 +141,8 @@ func (h *history) isolateBeyondLease(primary *bubbleHost) {
 
 // The throttle lets a backlog stand, which neither a switchover nor a failover may stumble over.
 func TestBubbleChangesOfPrimaryUnderOverload(t *testing.T) {
-	for seed, flavor := range []string{"MariaDB", "MySQL"} {
-		t.Run(flavor, func(t *testing.T) {
+	for seed := range 6 {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inHistory(t, seed, clusterShapes[0], func(h *history) {
 				h.changeUnderOverload("a switchover", 1500*time.Millisecond, func(*bubbleHost) { h.switchOver(&bubbleHost{}) })
 				h.changeUnderOverload("a failover", new(raftfsm.DefaultPolicy()).TakeoverLimit(), h.killMysqld)
@@ -153,11 +153,12 @@ func TestBubbleChangesOfPrimaryUnderOverload(t *testing.T) {
 
 func (h *history) changeUnderOverload(what string, outage time.Duration, change func(primary *bubbleHost)) {
 	primary, before := h.calm()
+	applyTime := pick(h, 20*time.Millisecond, 40*time.Millisecond, 60*time.Millisecond)
 	for _, host := range h.servers() {
-		host.db.Set(func(s *nodetest.State) { s.ApplyTime = 40 * time.Millisecond })
+		host.db.Set(func(s *nodetest.State) { s.ApplyTime = applyTime })
 	}
 	var began time.Duration
-	h.underLoad(primary, 20*time.Millisecond, func() {
+	h.underLoad(primary, applyTime/pick[time.Duration](h, 1, 2), func() {
 		h.pass(10 * time.Second)
 		began = h.now()
 		change(primary)

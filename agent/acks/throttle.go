@@ -3,6 +3,7 @@
 package acks
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"time"
@@ -46,7 +47,8 @@ type throttle struct {
 	speed    float64       // the transactions that the applier finishes in a second; 0 while nothing is delayed
 	target   time.Duration // the backlog at which clients get that speed
 	minShare float64
-	drained  time.Time // when the applier will have finished what has been received
+	longest  time.Duration // the limit of one delay
+	drained  time.Time     // when the applier will have finished what has been received
 	lastAck  time.Time
 
 	pause               time.Duration // the last noticeable delay
@@ -84,7 +86,7 @@ func (p *throttle) delay(now time.Time, transactions int) time.Duration {
 	share := max(room*room*room, p.minShare) // the power keeps the rate high until the target is near
 
 	due := latest(p.lastAck, now.Add(-maxCredit)).Add(seconds(work.Seconds() / share))
-	pause := min(due.Sub(now), p.meter.trustedPause(), maxPause)
+	pause := min(due.Sub(now), p.longest, maxPause)
 	p.lastAck = now.Add(pause)
 	if pause >= shownPause {
 		p.pause, p.slowUntil = pause, p.lastAck
@@ -124,11 +126,17 @@ func (p *throttle) observe(now time.Time, executed, backlog uint64, runs bool, l
 	}
 	blocked := p.meter.update(now, executed, backlog, runs)
 	p.wasBlocked = p.wasBlocked || blocked
-	p.speed = p.meter.speed()
-	if limit.Lag == 0 || backlog == 0 {
-		p.speed, p.wasBlocked = 0, false
+	switch measured := p.meter.speed(); {
+	case limit.Lag == 0 || blocked:
+		p.speed = 0
+	case limit.Switchover && p.speed > 0: // an applier that has caught up must stay so until the seal
+		p.speed = cmp.Or(measured, p.speed)
+		p.longest = max(p.longest, p.meter.trustedPause())
+	default:
+		p.speed, p.longest = measured, p.meter.trustedPause()
 	}
 	if p.speed == 0 {
+		p.wasBlocked = p.wasBlocked && backlog > 0
 		return
 	}
 	takeover := seconds(float64(backlog) / p.speed)

@@ -8,7 +8,7 @@ const (
 	// blockedAfter is how long the applier may go without finishing a transaction before it counts as blocked.
 	blockedAfter = 2 * time.Second
 	// pausePerTransaction is how much longer a delay may be for each transaction that has been measured.
-	pausePerTransaction = 2 * time.Millisecond
+	pausePerTransaction = 10 * time.Millisecond
 )
 
 // speedMeter measures an applier while it is busy. It forgets what it measured before the applier was idle or blocked,
@@ -63,7 +63,7 @@ func (m *speedMeter) restart(from appliedAt) {
 // behind them, so it begins at milliseconds and at least doubles with each interval.
 func (m *speedMeter) trustedPause() time.Duration {
 	const enough = 10 // doublings to reach maxPause
-	return pausePerTransaction * time.Duration(max(m.transactions, 1<<min(m.intervals, enough)))
+	return max(pausePerTransaction*time.Duration(m.transactions), 2*time.Millisecond<<min(m.intervals, enough))
 }
 
 // speed returns the transactions that the applier finishes in a second, or 0 if that is not known.

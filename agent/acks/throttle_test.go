@@ -125,14 +125,17 @@ func TestThrottleForgetsFormerSpeed(t *testing.T) {
 	}
 }
 
-// The pause of a switchover includes the backlog that remains when its target has applied the earlier one.
+// The pause of a switchover includes the backlog, so that must go and not return, however long the seal takes to come.
 func TestSwitchoverEndsTheBacklog(t *testing.T) {
-	w := newWorkload(1, 3000, 1000)
-	w.run(20 * time.Second)
-	w.limit.Switchover = true
-	w.run(w.takeover())
-	if w.takeover() > 700*time.Millisecond {
-		t.Errorf("the backlog still needs %s", w.takeover())
+	for seed := range uint64(30) {
+		applies := []float64{150, 1000, 5000}[seed%3]
+		w := newWorkload(seed, applies*[]float64{1.5, 2, 3, 5, 8}[seed%5], applies)
+		w.run(20 * time.Second)
+		w.limit.Switchover = true
+		w.run(w.takeover() + time.Second)
+		if o := w.run(5 * time.Second); o.takeover > 500*time.Millisecond {
+			t.Errorf("seed %d: the backlog needs up to %s", seed, o.takeover)
+		}
 	}
 }
 

@@ -87,20 +87,50 @@ func (e *executor) applyLateWrites(ctx context.Context, sealed <-chan gtid.Set) 
 	}
 }
 
-// catchUp waits until the switchover target has applied the old primary's last transactions.
+// catchUpRounds is how many times awaitTimeout a target may take if it makes good progress.
+const catchUpRounds = 3
+
+// catchUp waits until the switchover target has applied the old primary's last transactions. It goes on waiting while the
+// rest will be done in time, because a return to the old primary would keep clients waiting for longer.
 func (e *executor) catchUp(ctx context.Context, last gtid.Set) error {
 	if last.IsEmpty() {
 		return nil
 	}
 	limit := e.slow.Stretch(awaitTimeout)
-	limited, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	_, err := e.md.Replica.WaitExecuted(limited, last)
-	switch {
-	case ctx.Err() != nil:
-		return context.Cause(ctx)
-	case err != nil:
-		return coded.Refused(coded.CodeBehind, "the switchover target has not applied the old primary's last transactions within %s: %v", limit, err)
+	for round := uint64(1); ; round++ {
+		applied, left, err := e.applyFor(ctx, last, limit)
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err == nil:
+			return nil
+		case left == 0 || left > applied*(catchUpRounds-round):
+			return coded.Refused(coded.CodeBehind, "the switchover target has not applied the old primary's last transactions within %s: %v",
+				limit*time.Duration(round), err)
+		}
 	}
-	return nil
+}
+
+// applyFor waits for some time until a set is executed. After an error, it counts the transactions that were applied
+// meanwhile and those that are left; both are 0 if they are not known.
+func (e *executor) applyFor(ctx context.Context, set gtid.Set, limit time.Duration) (applied, left uint64, err error) {
+	wait := func(limit time.Duration) error {
+		limited, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		_, err := e.md.Replica.WaitExecuted(limited, set)
+		return err
+	}
+	before, unknown := e.md.Replica.Position(ctx)
+	if err = wait(limit); err == nil || unknown != nil {
+		return 0, 0, err
+	}
+	after, unknown := e.md.Replica.Position(ctx)
+	if unknown != nil {
+		return 0, 0, err
+	}
+	left = set.Beyond(after.Executed).Count()
+	if left == 0 {
+		return 0, 0, wait(limit)
+	}
+	return after.Executed.Beyond(before.Executed).Count(), left, err
 }
