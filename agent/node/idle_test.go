@@ -42,6 +42,15 @@ func TestIdleNodeReportsLessOften(t *testing.T) {
 			t.Errorf("%d reports in the second after that", got)
 		}
 		time.Sleep(2 * time.Second)
+		b.md.Set(func(s *nodetest.State) { s.Executed = s.Executed.Union(gtid.MustParse(otherUUID + ":1")) })
+		for range 2 { // only the first of these reports has a change
+			b.n.obs.Trigger()
+			time.Sleep(5 * time.Millisecond)
+		}
+		if reports(2*observer.Heartbeat) == 0 {
+			t.Error("a triggered report has made a busy node idle")
+		}
+		time.Sleep(2 * time.Second)
 		b.md.Crash()
 		if took := b.within(time.Second, "its end", func() bool { return b.co.last().Mysqld == raftfsm.MysqldDown }); took > 5*time.Millisecond {
 			t.Errorf("the end of mysqld was reported after %s", took)
