@@ -42,7 +42,7 @@ func TestIdleNodeReportsLessOften(t *testing.T) {
 			t.Errorf("%d reports in the second after that", got)
 		}
 		time.Sleep(2 * time.Second)
-		b.md.Set(func(s *nodetest.State) { s.Executed = s.Executed.Union(gtid.MustParse(otherUUID + ":1")) })
+		b.md.Set(func(s *nodetest.State) { s.Executed = s.Executed.Union(gtid.MustParse(otherUUID + ":11")) })
 		for range 2 { // only the first of these reports has a change
 			b.n.obs.Trigger()
 			time.Sleep(5 * time.Millisecond)

@@ -136,7 +136,8 @@ type Observer struct {
 	due            time.Duration // when the next report is due
 	idleInterval   time.Duration // report interval while idle; 0 for the default
 	alert          time.Duration // the idle interval does not apply before this time
-	busyUntil      time.Duration // the node counts as idle only after this time
+	changed        bool          // the last report contained a change, or came before busyUntil
+	busyUntil      time.Duration // shortly after the last change
 	resumed        time.Duration // when the agent itself resumed after a pause
 
 	next  chan struct{} // closed when the next poll is done

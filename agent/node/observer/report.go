@@ -56,7 +56,7 @@ func (o *Observer) pause() time.Duration {
 	switch {
 	case silent:
 		pause = min(pause, SilenceEvery)
-	case o.idleInterval > Heartbeat && now >= o.busyUntil && !o.awaited && now > o.alert:
+	case o.idleInterval > Heartbeat && !o.changed && !o.awaited && now > o.alert:
 		pause = wait.About(o.idleInterval)
 	}
 	o.due = now + pause
@@ -261,6 +261,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 	if r.ChangedSince(&o.last) {
 		o.busyUntil = now + Heartbeat/2 // a report that is triggered sooner finds no change even under load
 	}
+	o.changed = now < o.busyUntil
 	o.last = r
 	r.UnwritableFor = o.unwritable.update(&r, now) // last, because its growth is no change
 	return r, now
