@@ -33,7 +33,7 @@ func (h *history) awaitHealth(what string) {
 }
 
 // noReplicaCanFollow reports whether a strict policy blocks all commits, because each replica is new, is being rebuilt,
-// or has transactions that the primary lacks.
+// or has transactions that the primary lacks, and each witness has lost its log.
 func (h *history) noReplicaCanFollow() bool {
 	c, s := h.coordinator()
 	if c == nil || s.Policy.Availability != raftfsm.Strict || s.Primary == "" {
@@ -43,7 +43,8 @@ func (h *history) noReplicaCanFollow() bool {
 	atPrimary := primary.db.CurrentPosition().Executed
 	return !slices.ContainsFunc(h.membersExcept(primary), func(host *bubbleHost) (canFollow bool) {
 		if host.db == nil {
-			return true
+			m, _ := s.Member(host.env.ID)
+			return host.env.LastReport().ServerUUID == m.ServerUUID
 		}
 		host.db.View(func(db *nodetest.State) {
 			canFollow = !db.Executed.IsEmpty() && atPrimary.Contains(db.Executed.Union(db.Logged))

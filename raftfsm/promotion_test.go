@@ -46,3 +46,20 @@ func TestNewMemberIsRecordedWhileThePromotionWaitsForAnAcker(t *testing.T) {
 		t.Errorf("the server_uuid of the new member is not recorded: %+v", decision)
 	}
 }
+
+func TestStoppedMemberIsStartedWhenAStrictPromotionWaitsInVain(t *testing.T) {
+	for waited, want := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
+		s, v := healthyThree(t)
+		s.Policy.Availability = Strict
+		s.Phase, s.K, v.PhaseAge = PhasePromote, 1, waited
+		s.Ackers = []Acker{{Node: "b", ServerUUID: uuidB}}
+		v.Node("a").Report.Attached = nil
+		v.Node("b").Detached = waited
+		v.Node("c").Report.Mysqld = MysqldDown
+
+		starts := func(o Order) bool { return o.To == "c" && o.Op == OpStart && !o.Truncate }
+		if got := slices.ContainsFunc(Decide(s, v).Do, starts); got != want {
+			t.Errorf("after %s: started: %t", waited, got)
+		}
+	}
+}

@@ -187,6 +187,12 @@ func (d replicationPlanner) leftFloor(r *Report, acker bool) bool {
 	return !beyond.IsEmpty()
 }
 
+// waitsInVain reports whether a promotion under the strict policy has long been without enough ackers. Any member may then
+// be the one that ends it, so even a former primary is started, although its log can then no longer be truncated.
+func (d replicationPlanner) waitsInVain() bool {
+	return d.s.Policy.Availability == Strict && len(d.attached()) < d.s.K && d.v.PhaseAge > d.s.Policy.AckStalled
+}
+
 // repointAll points the other members at the new primary while it is being made writable. It skips members
 // whose latest report shows executed transactions that the new primary lacks.
 func (d replicationPlanner) repointAll() {
@@ -207,7 +213,7 @@ func (d replicationPlanner) repointAll() {
 		acker = acker && (n.Report == nil || n.Report.ServerUUID == a.ServerUUID || n.Report.Mysqld != MysqldRunning)
 		switch {
 		case !d.fresh(n), !acker && d.clonedIdentity(m.ID) != "":
-		case acker && n.Report.Mysqld == MysqldDown:
+		case (acker || d.waitsInVain()) && n.Report.Mysqld == MysqldDown:
 			d.ensure(Order{To: m.ID, Op: OpStart})
 		case acker && d.removeNoOps(p, n):
 		case n.Report.Mysqld != MysqldRunning || d.leftFloor(n.Report, acker):
