@@ -26,31 +26,41 @@ func TestReadmeFigures(t *testing.T) {
 		}
 		return groups
 	}
-	// span returns the lowest and the highest ratio in the pattern's group.
-	span := func(pattern string) []any {
+	// span returns the lowest and the highest of some numbers.
+	span := func(found ...[]any) []any {
 		t.Helper()
-		var ratios []float64
-		for _, m := range regexp.MustCompile(`\| (\d+\.\d+) \(`).FindAllStringSubmatch(fmt.Sprint(find(pattern)...), -1) {
-			ratio, _ := strconv.ParseFloat(m[1], 64)
-			ratios = append(ratios, ratio)
+		var numbers []float64
+		for _, text := range slices.Concat(found...) {
+			number, err := strconv.ParseFloat(fmt.Sprint(text), 64)
+			if err != nil {
+				t.Fatal(err)
+			}
+			numbers = append(numbers, number)
 		}
-		if len(ratios) == 0 {
-			t.Fatalf("benchmarks.md has no ratios in %q", pattern)
-		}
-		return []any{slices.Min(ratios), slices.Max(ratios)}
+		return []any{slices.Min(numbers), slices.Max(numbers)}
 	}
+	// writes returns a server's ratios for two loads, in the column after so many others.
+	writes := func(server string, skipped int) []any {
+		t.Helper()
+		cell := "¦…¦" + strings.Repeat("…¦", skipped) + ` ([\d.]+) \(`
+		return find("¦ " + server + " ¦ `ha`, per second.*?`insert` " + cell + ".*?`sysbench` " + cell)
+	}
+	const toPeer, toXenon = 0, 1
 	const mysql, median = `(MySQL \d+\.\d+)[.\d]*`, `median ([\d.]+ m?s)`
 	for _, claim := range []struct {
 		text    string
 		figures []any
 	}{
 		{"mysqld is killed | %s%s | Writes pause for a median of %s |", find("mysqld is killed…¦…¦ " + mysql + "(…) ¦ " + median)},
-		{"at full load | %[2]s | %[1]s |", find("at full load took (…) on " + mysql)},
+		{"overloaded | MySQL 8.4, MariaDB 10.11 | %.1f to %.1f s |",
+			span(find(`¦ MariaDB 10.11 ¦ 10 ms ¦…¦ (…) s ¦ ¦ MySQL 8.4 ¦ 1 ms ¦…¦ (…) s,…¦ ¦ MySQL 8.4 ¦ 10 ms ¦…¦ (…) s ¦`))},
 		{"Planned switchover | %s%s | %s |", find("Planned switchover…¦…¦ " + mysql + "(…) ¦ " + median)},
 		{"loses power | %s%s | %s,", find("loses power…¦…¦ " + mysql + "(…) ¦ " + median)},
 		{"or %s just after", find("a power loss takes (…), because")},
-		{"simulated %s syncs | %s, %s |", find("¦ (…) syncs ¦ clients ¦ " + mysql + "…¦…¦ (…),")},
-		{"%.2f to %.2f times the rate of stock semi-sync", span("syncs ¦ clients (.*?)`bulk`")},
+		{"of %[2]s clients, with simulated %[1]s syncs", find(`sustained rates with (…) syncs and (\d+) clients`)},
+		{"MariaDB 10.11 | %s and %s times the rate of Galera", writes("MariaDB 10.11", toPeer)},
+		{"MySQL 8.4 | %s and %s times the rate of Group Replication", writes("MySQL 8.4", toPeer)},
+		{"%.2f to %.2f times the rate of semi-sync", span(writes("MariaDB 10.11", toXenon), writes("MySQL 8.4", toXenon))},
 		{"deadlocks | %s |", find("¦ on " + mysql + " ¦ router")},
 		{" %[2]s errors in %[1]s switchovers", find(`errors in (\d+) switchovers ¦ (…) ¦`)},
 		{" %[2]s in %[1]s crashes", find(`errors in (\d+) crashes ¦ (…), with`)},
@@ -60,7 +70,6 @@ func TestReadmeFigures(t *testing.T) {
 		{" %s with Group Replication", find("¦ Group Replication, tuned…¦ (…) ¦")},
 		{"faster, in %s", find("¦ Group Replication as shipped ¦…¦…¦ (…) ¦")},
 		{"against %s", find("¦ `ha` ¦ [0-9]…¦…¦ (…) ¦")},
-		{"%.2f to %.2f times its rate", span("`ha` to `group`(.*?)###")},
 	} {
 		want := fmt.Sprintf(claim.text, claim.figures...)
 		if !strings.Contains(readme, want) {
