@@ -183,7 +183,9 @@ func (e *executor) promote(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 		if err := e.applyLateWrites(all, sealed); err != nil {
 			return err
 		}
-		e.awaitLastCommit(all)
+		if o.Await.IsEmpty() { // otherwise catchUp has waited for the commits
+			e.awaitLastCommit(all)
+		}
 		if e.readied && !e.fence.Served() {
 			if err := e.refuseUnverifiedTarget(all, coded.CodeBehind); err != nil { // the old primary is promoted again
 				return err

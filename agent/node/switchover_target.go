@@ -97,8 +97,12 @@ func (e *executor) catchUp(ctx context.Context, last gtid.Set) error {
 		return nil
 	}
 	limit := e.slow.Stretch(awaitTimeout)
+	before := last.Beyond(e.obs.LastReport().Executed).Count() // clients would wait for a query
 	for round := uint64(1); ; round++ {
-		applied, left, err := e.applyFor(ctx, last, limit)
+		missing, err := e.applyFor(ctx, last, limit)
+		left := missing.Count()
+		applied := before - min(left, before)
+		before = left
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
@@ -111,26 +115,23 @@ func (e *executor) catchUp(ctx context.Context, last gtid.Set) error {
 	}
 }
 
-// applyFor waits for some time until a set is executed. After an error, it counts the transactions that were applied
-// meanwhile and those that are left; both are 0 if they are not known.
-func (e *executor) applyFor(ctx context.Context, set gtid.Set, limit time.Duration) (applied, left uint64, err error) {
-	wait := func(limit time.Duration) error {
+// applyFor waits for some time until a set is executed. After an error, it returns what is missing, if that is known.
+func (e *executor) applyFor(ctx context.Context, set gtid.Set, limit time.Duration) (missing gtid.Set, err error) {
+	wait := func() error {
 		limited, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		_, err := e.md.Replica.WaitExecuted(limited, set)
 		return err
 	}
-	before, unknown := e.md.Replica.Position(ctx)
-	if err = wait(limit); err == nil || unknown != nil {
-		return 0, 0, err
+	if err = wait(); err == nil {
+		return missing, nil
 	}
-	after, unknown := e.md.Replica.Position(ctx)
+	pos, unknown := e.md.Replica.Position(ctx)
 	if unknown != nil {
-		return 0, 0, err
+		return missing, err
 	}
-	left = set.Beyond(after.Executed).Count()
-	if left == 0 {
-		return 0, 0, wait(limit)
+	if missing = set.Beyond(pos.Executed); missing.IsEmpty() {
+		return missing, wait()
 	}
-	return after.Executed.Beyond(before.Executed).Count(), left, err
+	return missing, err
 }

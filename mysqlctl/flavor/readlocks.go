@@ -1,6 +1,7 @@
 package flavor
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -72,12 +73,14 @@ func (l readLock) same(other readLock) bool {
 // FindReadLockHolders implements ReadLockHolders. metadataLocks is a condition that selects the blocking rows of
 // metadata_locks. clients follows the FROM clause: it selects the rows t of performance_schema.threads that may be
 // returned, and takes user as its argument. If a query fails, it returns the sessions found so far with the error.
-// The error is ErrLocksHidden if there may be others.
+// The error is ErrLocksHidden if there may be others. q must allow concurrent queries.
 func FindReadLockHolders(ctx context.Context, q Querier, metadataLocks, clients, user string) ([]uint64, error) {
 	query := `SELECT STRAIGHT_JOIN t.PROCESSLIST_ID, t.THREAD_ID, MIN(l.OWNER_EVENT_ID), MAX(l.explicit) FROM (
  SELECT OWNER_THREAD_ID, OWNER_EVENT_ID, TRUE AS explicit FROM performance_schema.metadata_locks WHERE ` + metadataLocks + `
  UNION ALL ` + selectTableLocks + `) l JOIN performance_schema.threads t ON t.THREAD_ID = l.OWNER_THREAD_ID ` + clients + `
  GROUP BY t.PROCESSLIST_ID, t.THREAD_ID`
+	visible := make(chan error, 1) // checked meanwhile, because clients wait for the result during a change of primary
+	go func() { visible <- checkLocksVisible(ctx, q) }()
 	locks, err := confirmedLocks(ctx, func() ([]readLock, error) { return Collect(ctx, q, scanReadLock, query, user) })
 	// A lock's age is unreliable if instruments or consumers were disabled, so it is not enough by itself.
 	var pastLockers, ids []uint64
@@ -89,10 +92,7 @@ func FindReadLockHolders(ctx context.Context, q Querier, metadataLocks, clients,
 			ids = append(ids, l.session)
 		}
 	}
-	if err == nil {
-		err = checkLocksVisible(ctx, q)
-	}
-	return ids, err
+	return ids, cmp.Or(err, <-visible)
 }
 
 // confirmedLocks returns the locks that list returns twice. The server reads locks and statements at different

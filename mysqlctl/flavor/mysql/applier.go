@@ -75,13 +75,12 @@ func (applierPart) Applying(ctx context.Context, q flavor.Querier) (bool, error)
 
 // ReplicationRun returns when the receiver last connected. The applier finishes a statement before it stops.
 func (applierPart) ReplicationRun(ctx context.Context, q flavor.Querier) (string, error) {
-	logs, err := flavor.Column[string](ctx, q, "SHOW TABLES FROM performance_schema LIKE 'error\\_log'") // since 8.0.22
-	if err != nil || len(logs) == 0 {
-		return "", err
-	}
 	var connected string
-	err = q.One(ctx, []any{&connected}, "SELECT COALESCE(MAX(UNIX_TIMESTAMP(LOGGED)), '') FROM performance_schema.error_log"+
+	err := q.One(ctx, []any{&connected}, "SELECT COALESCE(MAX(UNIX_TIMESTAMP(LOGGED)), '') FROM performance_schema.error_log"+
 		" WHERE SUBSYSTEM = 'Repl' AND PRIO = 'System' AND DATA LIKE '%connected to %'")
+	if flavor.Is(err, flavor.NoSuchTable) { // before 8.0.22
+		return "", nil
+	}
 	return connected, err
 }
 
