@@ -38,7 +38,7 @@ func refusesByDefault(login protocol.Login) bool {
 		var major, minor int
 		_, err := fmt.Sscanf(login.Attribute("_client_version"), "%d.%d", &major, &minor)
 		return err != nil || major > 3 || major == 3 && minor >= 26
-	case "MariaDB Connector/J", "MariaDB connector/Node", "libmysql":
+	case "MariaDB Connector/J", "MariaDB connector/Node", "libmysql", "mysql-connector-net":
 		return true
 	}
 	return false

@@ -41,7 +41,14 @@ func (e *Exchange) setProof(p proof) {
 }
 
 // Credential returns what is known about the client's password, once the server has answered or failed.
-func (e *Exchange) Credential() *Credential { return e.credential }
+func (e *Exchange) Credential() *Credential {
+	c := e.credential
+	hasNoPassword := c.proof.empty() && (c.proof.plugin == native || c.proof.plugin == cachingSHA2)
+	if c.secret == nil && hasNoPassword { // the server may have failed before it saw the login
+		c.secret = newSecret(nil)
+	}
+	return c
+}
 
 // LogIn passes the login on to the server that chose the nonce. It returns the server's OK packet for [Exchange.Confirm].
 // A [*protocol.Error] is for the client.

@@ -55,7 +55,9 @@ func (e *Exchange) ask() error {
 	if err == nil {
 		err = e.receivePassword(response)
 	}
-	willing := bytes.Equal(response, keyRequests[cachingSHA2])
+	// A request for the key proves nothing: Connector/NET hangs up when the key arrives.
+	_, sentSomething := errors.AsType[*protocol.Error](err)
+	willing := sentSomething && bytes.Equal(response, keyRequests[cachingSHA2])
 	if clients := e.credential.vault.clients; err != nil && !willing && !e.client.Secure() {
 		clients.setWilling(e.kind, false)
 		clients.log.Warn("a login failed because the client does not send its password without TLS",

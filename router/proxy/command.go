@@ -49,7 +49,7 @@ func (s *session) handle(packet []byte) error {
 
 // ownAnswer returns err if it is an answer of the router's own after which the session goes on.
 func ownAnswer(err error) *protocol.Error {
-	if e, _ := errors.AsType[*protocol.Error](err); e == errCanceled || e == state.ErrTransactionLost {
+	if e, _ := errors.AsType[*protocol.Error](err); e == errCanceled || e == errQueryAttributes || e == state.ErrTransactionLost {
 		return e
 	}
 	return nil
@@ -170,11 +170,18 @@ func (s *session) prepare(packet []byte) error {
 	return nil
 }
 
+// errQueryAttributes is for Connector/NET, which sends their types although they were not offered. The server would read
+// those as the first parameter's value.
+var errQueryAttributes = protocol.Errorf(mysql.ER_MALFORMED_PACKET, "the router does not support query attributes: remove them from this command")
+
 // useStatement runs a command that refers to a prepared statement.
 func (s *session) useStatement(packet []byte) error {
 	st := s.state.Statements.Find(packet)
 	if st == nil {
 		return s.otherCommand(packet)
+	}
+	if s.account.Load().login.Attribute("_client_name") == "mysql-connector-net" && st.HasSurplus(packet) {
+		return errQueryAttributes
 	}
 	r := s.newRequest(packet, &noEffect, false)
 	if packet[0] == mysql.COM_STMT_EXECUTE || packet[0] == protocol.ComStmtBulkExecute {

@@ -117,6 +117,39 @@ func (st *Statement) Translate(command []byte) []byte {
 	return command
 }
 
+// valueSizes has the sizes of the parameter types whose values have no length before them.
+var valueSizes = map[byte]int{
+	mysql.MYSQL_TYPE_NULL: 0, mysql.MYSQL_TYPE_TINY: 1, mysql.MYSQL_TYPE_SHORT: 2, mysql.MYSQL_TYPE_YEAR: 2, mysql.MYSQL_TYPE_LONG: 4,
+	mysql.MYSQL_TYPE_INT24: 4, mysql.MYSQL_TYPE_FLOAT: 4, mysql.MYSQL_TYPE_LONGLONG: 8, mysql.MYSQL_TYPE_DOUBLE: 8,
+}
+
+// HasSurplus reports whether a COM_STMT_EXECUTE that names its types holds something besides the statement's parameters.
+func (st *Statement) HasSurplus(command []byte) bool {
+	typesAt := nullBitmapAt + (st.parameters+7)/8 + 1
+	valuesAt := typesAt + 2*st.parameters
+	if command[0] != mysql.COM_STMT_EXECUTE || st.parameters == 0 || st.unfinished == LongData || len(command) < valuesAt || command[typesAt-1] != 1 {
+		return false
+	}
+	rest := command[valuesAt:]
+	for i := range st.parameters {
+		if isNull := command[nullBitmapAt+i/8]&(1<<(i%8)) != 0; isNull {
+			continue
+		}
+		size, fixed := valueSizes[command[typesAt+2*i]]
+		if !fixed {
+			var prefix [9]byte
+			copy(prefix[:], rest)
+			length, _, n := mysql.LengthEncodedInt(prefix[:])
+			size = n + int(min(length, uint64(len(rest))))
+		}
+		if size > len(rest) {
+			return true
+		}
+		rest = rest[size:]
+	}
+	return len(rest) > 0
+}
+
 // Refuse notes an execution that the router has answered itself. The server still lacks its parameter types, and must
 // forget the parameters that were sent ahead.
 func (ss *Statements) Refuse(server Server, st *Statement, command []byte) error {
