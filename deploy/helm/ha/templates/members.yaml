@@ -50,6 +50,8 @@ metadata:
   annotations:
     ha/checksum: {{ include "ha.checksum" . | quote }}
     ha/storage: {{ toJson .Values.storage | quote }}
+    # Argo CD would run the apply job only when all pods are ready, although that job replaces the broken ones.
+    argocd.argoproj.io/ignore-healthcheck: "true"
 spec:
   serviceName: {{ $name }}-members
   replicas: {{ eq $component "server" | ternary .Values.servers 1 }}
@@ -84,6 +86,17 @@ spec:
             matchExpressions:
               - {key: app.kubernetes.io/component, operator: NotIn, values: [delayed]}
         {{- end }}
+      {{- end }}
+      {{- if and (ne $component "delayed") (eq .Values.spread.nodes "ScheduleAnyway") }}
+      # Spread constraints give no score to a node that lacks one of their labels, and many nodes have no zone.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "ha.memberLabels" . | nindent 20 }}
       {{- end }}
       {{- if and (eq $component "witness") (eq .Values.spread.nodes "DoNotSchedule") }}
       # Scaling down to two servers must not leave two votes on one node.

@@ -17,6 +17,15 @@ spec:
       {{- include "ha.pod" . | nindent 6 }}
       automountServiceAccountToken: false
       nodeSelector: {{ toJson .Values.router.nodeSelector }}
+      # Spread constraints give no score to a node that lacks one of their labels, and many nodes have no zone.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "ha.routerLabels" . | nindent 20 }}
       topologySpreadConstraints:
         {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
         - topologyKey: {{ . }}
