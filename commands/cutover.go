@@ -13,6 +13,7 @@ import (
 
 	"ha/internal/api"
 	"ha/internal/coded"
+	"ha/internal/login"
 )
 
 // cutoverTime is the default timeout of `ha cutover`. It is this long because the agents may have
@@ -32,6 +33,7 @@ func cutoverCommand() *cli.Command {
 		Flags: timeoutFlags(cutoverTime,
 			&cli.StringFlag{Name: "user", Value: "root", Usage: "`ACCOUNT` on the source that can read all data and SET PERSIST super_read_only"},
 			passwordFlag(),
+			sourceLoginFlag(),
 			&cli.BoolFlag{Name: "skip-verify", Usage: "do not compare the data with the source first"},
 			&cli.StringSliceFlag{Name: "discard", Usage: "`NAME` of a setting or authentication plugin that need not be preserved by the cutover; may be repeated"},
 			&cli.BoolFlag{Name: "source-is-off", Usage: "the source will never accept writes again: continue with the transactions received so far"},
@@ -48,6 +50,23 @@ func passwordFlag() cli.Flag {
 	return &cli.StringFlag{Name: "password-file", Usage: "`FILE` with the password of --user (default: the variable MYSQL_PWD)"}
 }
 
+func sourceLoginFlag() cli.Flag {
+	return &cli.StringFlag{Name: "login", Usage: "my.cnf `FILE` with the [client] account on the source, instead of --user and --password-file"}
+}
+
+// sourceAccount returns the account on the external source.
+func sourceAccount(c *cli.Context) (user, password string, err error) {
+	if !c.IsSet("login") {
+		password, err = sourcePassword(c)
+		return c.String("user"), password, err
+	}
+	if c.IsSet("user") || c.IsSet("password-file") {
+		return "", "", coded.Usage("--login cannot be combined with --user or --password-file").WithHint("Name the account in one way.")
+	}
+	account, err := login.Read(c.String("login"))
+	return account.User, account.Password, err
+}
+
 // sourcePassword returns the password of --user.
 func sourcePassword(c *cli.Context) (string, error) {
 	file := c.String("password-file")
@@ -62,7 +81,7 @@ func sourcePassword(c *cli.Context) (string, error) {
 }
 
 func cutOver(c *cli.Context) error {
-	ask := api.AskCutover{ID: rand.Text(), User: c.String("user"), SkipVerify: c.Bool("skip-verify"), Discard: c.StringSlice("discard"),
+	ask := api.AskCutover{ID: rand.Text(), SkipVerify: c.Bool("skip-verify"), Discard: c.StringSlice("discard"),
 		Off: c.Bool("source-is-off"), Back: c.Bool("back"), DryRun: c.Bool("dry-run"), Timeout: c.Duration("wait"), By: operatorName()}
 	if ask.Off && ask.Back {
 		return coded.Usage("ha cutover: --source-is-off and --back cannot be used together").WithHint("--back needs a running source.")
@@ -71,7 +90,7 @@ func cutOver(c *cli.Context) error {
 		return coded.Usage("--wait: %s is not a positive duration", ask.Timeout).WithHint("Give the longest time that writes may be blocked, such as 5s.")
 	}
 	var err error
-	if ask.Password, err = sourcePassword(c); err != nil {
+	if ask.User, ask.Password, err = sourceAccount(c); err != nil {
 		return err
 	}
 	return withClient(c, func(ctx context.Context, client *api.Client) error {

@@ -35,7 +35,7 @@ func withTableFlags(command *cli.Command) *cli.Command {
 		&cli.StringFlag{Name: "schema", Usage: "copy the tables of `SCHEMA` into a new schema of the running cluster"},
 		&cli.StringFlag{Name: "as", Usage: "`NAME` of the copy (default: the old name with _before_ and the time or transaction number)"},
 		&cli.StringFlag{Name: "sql", Usage: "write the SQL that puts the rows back to the new `FILE`"},
-		&cli.StringFlag{Name: "login", Usage: "my.cnf `FILE` with the account that loads the tables (default: root, through the primary's agent)"})
+		&cli.StringFlag{Name: "login", Usage: "my.cnf `FILE` with the account that loads the tables (default: root without a password, else ~/.my.cnf)"})
 	return command
 }
 
@@ -110,13 +110,12 @@ func checkTableFlags(c *cli.Context) error {
 }
 
 func tableCluster(c *cli.Context) (a tables.Agents, err error) {
-	if file := c.String("login"); file != "" {
-		login, err := writer.ReadLogin(file)
-		if err != nil {
-			return a, err
-		}
-		a.User, a.Password, a.TLS = login.User, login.Password, login.TLS
+	account, err := writer.ReadLogin(c.String("login"))
+	a.Named = c.String("login") != ""
+	if err != nil && a.Named {
+		return a, err
 	}
+	a.User, a.Password, a.TLS = account.User, account.Password, account.TLS
 	cluster, err := findCluster(c)
 	if err != nil {
 		return a, err
@@ -205,7 +204,8 @@ func reportTables(c *cli.Context, out tablesReport) error {
 	case out.SQL == "":
 		text += "there is no SQL to run\n"
 	case file != "" && err == nil:
-		text += "no live table was changed; review " + file + ", then run it on the primary: ha connect -- -u USER -p < " + file + "\n"
+		text += "no live table was changed; review " + file + ", then run it on the primary: ha connect -- -u USER -p < " + file + "\n" +
+			"it prints only errors and the rows that it leaves alone\n"
 	default:
 		text += "no live table was changed; review this SQL, then run it on the primary:\n\n" + out.SQL
 	}

@@ -29,6 +29,7 @@ func verifyCommand() *cli.Command {
 			&cli.StringFlag{Name: "throttle", Value: "50%", Usage: "`SHARE` of the time to spend reading tables"},
 			&cli.StringFlag{Name: "user", Usage: "`ACCOUNT` on the external source; default: the replication account"},
 			passwordFlag(),
+			sourceLoginFlag(),
 			outputFlag("text", "json"),
 		),
 		Action: verifyData,
@@ -64,8 +65,8 @@ func verifyData(c *cli.Context) error {
 	}
 	name, primary := st.Primary, ""
 	if st.Follows != nil {
-		name, ask.Outside, ask.User = st.Follows.Receiver, true, c.String("user")
-		if ask.Password, err = sourcePassword(c); err != nil {
+		name, ask.Outside = st.Follows.Receiver, true
+		if ask.User, ask.Password, err = sourceAccount(c); err != nil {
 			return err
 		}
 	}

@@ -2,8 +2,10 @@ package tables
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"ha/backup/tables/tablecopy"
@@ -23,9 +25,10 @@ const (
 type Agents struct {
 	Client  *api.Client
 	Streams *http.Client
-	// User, Password and TLS (the driver's parameter) are a login for the primary's MySQL port. Without User,
-	// the primary's agent relays the session to its socket, where root needs no password.
+	// User, Password and TLS (the driver's parameter) are a login for the primary's MySQL port or for its socket, to
+	// which its agent relays the session. Unless the operator has named it, root without a password is tried first.
 	User, Password, TLS string
+	Named               bool
 }
 
 func (a Agents) status(ctx context.Context) (st api.Status, err error) {
@@ -69,21 +72,54 @@ func (a Agents) Connect(ctx context.Context) (*tablecopy.Session, error) {
 	return nil, coded.Errorf(coded.ExitNoPrimary, "no server accepts writes now").WithHint("`ha status` shows why")
 }
 
+// attempt is one way to log in.
+type attempt struct {
+	user, password string
+	bySocket       bool
+}
+
+func (a Agents) attempts() []attempt {
+	root := attempt{user: "root", bySocket: true}
+	byPort, bySocket := attempt{a.User, a.Password, false}, attempt{a.User, a.Password, true}
+	switch {
+	case a.Named:
+		return []attempt{byPort, bySocket}
+	case a.User == "" || bySocket == root:
+		return []attempt{root}
+	}
+	return []attempt{root, bySocket, byPort}
+}
+
 func (a Agents) login(ctx context.Context, n api.NodeStatus) (*tablecopy.Session, error) {
+	var failures []string
+	for _, try := range a.attempts() {
+		s, err := a.open(ctx, n, try)
+		if err == nil {
+			return s, nil
+		}
+		way := "by TCP"
+		if try.bySocket {
+			way = "through its socket"
+		}
+		failures = append(failures, fmt.Sprintf("as %s %s: %v", try.user, way, err))
+	}
+	hint := loginHint
+	if a.Named {
+		hint = "check the account in --login"
+	}
+	return nil, coded.Failed("log in to the primary %s %s", n.Name, strings.Join(failures, "; ")).WithHint("%s", hint)
+}
+
+func (a Agents) open(ctx context.Context, n api.NodeStatus, try attempt) (*tablecopy.Session, error) {
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
-	cfg := conn.NewConfig("tcp", n.MySQL, a.User, a.Password)
+	cfg := conn.NewConfig("tcp", n.MySQL, try.user, try.password)
 	cfg.TLSConfig, cfg.Timeout = a.TLS, loginTimeout
-	hint := "check the account in --login"
-	if a.User == "" {
-		cfg.User, hint = "root", loginHint
+	if try.bySocket {
+		cfg.Net, cfg.TLSConfig = "unix", "" // the driver then sends a password as mysqld expects it on a socket
 		cfg.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return stream.Dial(ctx, a.Streams, n.Address, api.PathSession)
 		}
 	}
-	s, err := tablecopy.Open(ctx, cfg)
-	if err != nil {
-		return nil, coded.Failed("log in to the primary %s as %s: %w", n.Name, cfg.User, err).WithHint("%s", hint)
-	}
-	return s, nil
+	return tablecopy.Open(ctx, cfg)
 }

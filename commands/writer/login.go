@@ -4,13 +4,13 @@ package writer
 
 import (
 	"net"
-	"os"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
 
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/login"
 )
 
 // Login holds an application's connection settings.
@@ -26,16 +26,16 @@ type Login struct {
 // verify the server's certificate are not supported.
 var tlsModes = map[string]string{"": "preferred", "PREFERRED": "preferred", "REQUIRED": "skip-verify", "DISABLED": "false"}
 
-// ReadLogin reads a login from the [client] and [mysql] groups of a my.cnf.
+// ReadLogin reads a login from a my.cnf. See [login.Read].
 func ReadLogin(file string) (Login, error) {
-	text, err := os.ReadFile(file)
+	account, err := login.Read(file)
 	if err != nil {
-		return Login{}, coded.Usage("--login: %w", err).WithHint("Name a my.cnf with user, password and database below [client].")
+		return Login{}, err
 	}
-	o := config.ParseOptionFile(string(text), "[client]", "[mysql]")
-	l := Login{User: o["user"], Password: o["password"], Schema: o["database"]}
-	if l.User == "" {
-		return l, coded.Usage("--login: %s has no user below [client]", file).WithHint("Add user, password and database to that group.")
+	o := account.Options
+	l := Login{User: account.User, Password: account.Password, Schema: o["database"]}
+	if o["user"] == "" && o["password"] == "" && file != "" {
+		return l, coded.Usage("--login: %s has no user below [client]", file).WithHint("Add user and password to that group.")
 	}
 	if host := o["host"]; host != "" {
 		l.Addr = config.WithPort(host, config.DefaultMySQLPort)
