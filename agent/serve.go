@@ -141,6 +141,10 @@ func (a *Agent) nodeConfig() node.Config {
 			return raftfsm.MayRelaxOrder(&s, order, sourceUUID)
 		},
 		PrimaryReport: a.conn.PrimaryReport,
+		OnlyMember: func() bool {
+			servers := a.conn.Raft.Servers()
+			return len(servers) == 1 && servers[0].ID == string(env.ID)
+		},
 		Alone: func() bool {
 			s := a.conn.State()
 			data := s.DataMembers()

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"sync"
@@ -10,6 +11,9 @@ import (
 	"ha/internal/sdnotify"
 	"ha/raftfsm"
 )
+
+// notifyAttempts is how often a report is sent to an init system that is too busy to take it, for a second each.
+const notifyAttempts = 60
 
 // initNotifier returns a function that reports the agent's progress with sd_notify(3). mysqld and hooks do
 // not inherit the socket, so they cannot report for the agent. The agent never sends STOPPING=1, because systemd
@@ -24,7 +28,11 @@ func initNotifier(ctx context.Context, log *slog.Logger) (report func(state stri
 		if ctx.Err() != nil {
 			return
 		}
-		if err := sdnotify.Send(path, state); err != nil {
+		err := sdnotify.Send(path, state)
+		for attempt := 1; attempt < notifyAttempts && errors.Is(err, os.ErrDeadlineExceeded) && ctx.Err() == nil; attempt++ {
+			err = sdnotify.Send(path, state)
+		}
+		if err != nil {
 			log.Warn("cannot notify the init system", "socket", path, "err", err)
 		}
 	}

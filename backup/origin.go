@@ -65,9 +65,12 @@ func (r *Restore) writeOrigin(m *Restored) (err error) {
 		o.Policy = &policy
 	}
 	if m.Replaces = r.replaces; r.Replace != nil {
-		if o.Records, err = r.Replace(record, r.catalog.stores[m.Where], m.Manifest); err != nil {
-			return err
-		}
+		o.Records, err = r.Replace(record, r.catalog.stores[m.Where], m.Manifest)
+	} else {
+		o.Records, err = record.travellingOptions()
+	}
+	if err != nil {
+		return err
 	}
 	text, err := json.Marshal(o)
 	if err != nil {

@@ -353,7 +353,7 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 	if m.Keys, err = datadir.MasterKeys(r.data()); err != nil { // the manifests of older releases do not list the encryption keys
 		return coded.Failed("check the restored files for encryption: %w", err)
 	}
-	server, err := r.temporaryServer(ctx)
+	server, err := r.temporaryServer(ctx, m)
 	if err != nil {
 		return coded.Failed("%w", err)
 	}
@@ -384,9 +384,11 @@ func (r *Restore) openStage(ctx context.Context, server *mysqlctl.Server, m *Res
 	cancel()
 	if missing := r.checkKeys(ctx, server.Cloner, m, err); missing != nil {
 		err = missing
+	} else if errors.Is(err, mysqlctl.ErrConfined) {
+		err = coded.Failed("start a temporary mysqld on the restored files: %w", err).WithHint("extend the profile, and run the command again")
 	} else if err != nil && ctx.Err() == nil {
 		err = coded.Failed("start a temporary mysqld on the restored files: %w", err).
-			WithHint("use the mysqld version that made the backup (%s), and set %s in mysql.options", m.MySQL, strings.Join(m.Options, " "))
+			WithHint("remove that cause; the backup was made by version %s, and an older mysqld cannot open it", m.MySQL)
 	}
 	if err == nil && stage == 0 {
 		err = findOmitted(ctx, &m.Manifest, server.Cloner)
@@ -411,7 +413,7 @@ func (r *Restore) openStage(ctx context.Context, server *mysqlctl.Server, m *Res
 
 // temporaryServer returns the temporary mysqld for the restored files. A permanent restore uses the host's own
 // keyring, so that the keys created during the binary log replay are kept.
-func (r *Restore) temporaryServer(ctx context.Context) (*mysqlctl.Server, error) {
+func (r *Restore) temporaryServer(ctx context.Context, m *Restored) (*mysqlctl.Server, error) {
 	var ring mysqlctl.Keyring
 	var err error
 	if r.temporary() {
@@ -421,12 +423,16 @@ func (r *Restore) temporaryServer(ctx context.Context) (*mysqlctl.Server, error)
 	}
 	c := r.catalog.records[r.chosen.Cluster].withTableOptions(r.Server)
 	c.ServerID, c.ServerIDIsDefault = mysqlctl.ReplayServerID, false
+	c.DataOptions = m.fixedOptions
 	return temporary.New(c, r.data(), filepath.Join(r.dir(), "mysqld.log"), r.suffix(), r.Log, ring.Options...), ring.Install(r.data())
 }
 
 // mark writes the marker file that tells the agent whether the restored data belongs to the original cluster or to a new one.
 func (r *Restore) mark(m *Restored) error {
 	if err := datadir.PersistReadOnly(r.data()); err != nil { // the server must be read-only even if it is started without an agent
+		return err
+	}
+	if err := mysqlctl.RecordDataOptions(r.data(), m.fixedOptions()); err != nil {
 		return err
 	}
 	name, text := RestoredFile, filepath.Base(filepath.Clean(r.chosen.Backup.Where))

@@ -1,30 +1,44 @@
-// This file gives the server that replays logs the cluster-wide options that decide what the logged statements create.
+// This file gives restored data the options that belong to them and to their application.
 
 package backup
 
 import (
 	"maps"
-	"slices"
 	"strings"
 
 	"ha/internal/config"
 	"ha/internal/settings"
 	"ha/mysqlctl"
 	"ha/mysqlctl/option"
+	"ha/mysqlctl/variable"
+	"ha/raftfsm"
 )
 
-// tableOptions shape tables and indexes, but are not in the binary log. A restore takes no other options from the
-// store, because they may not suit its host.
-var tableOptions = strings.Fields(`default_storage_engine innodb_default_row_format innodb_file_per_table innodb_compression_default
-	innodb_ft_min_token_size innodb_ft_max_token_size innodb_ft_enable_stopword ft_min_word_len ft_max_word_len ngram_token_size old_mode`)
-
-// withTableOptions gives a server the record's tableOptions, unless its host has cluster-wide options already.
+// withTableOptions gives a server the record's options that shape tables, unless its host has cluster-wide options
+// already. The server that replays logs takes no others from the store, because they may not suit its host.
 func (r ClusterRecord) withTableOptions(c mysqlctl.Config) mysqlctl.Config {
 	if len(c.SharedArgs()) > 0 {
 		return c
 	}
 	set, _ := new(config.Config).SharedOptions(r.Settings[settings.Hosts]) // the set is complete even with an error
-	maps.DeleteFunc(set, func(name string, _ option.Option) bool { return !slices.Contains(tableOptions, name) })
+	maps.DeleteFunc(set, func(name string, _ option.Option) bool { return !variable.ShapesTables(name) })
 	c.Shared = func() option.Set { return set }
 	return c
+}
+
+// travellingOptions returns the settings of a cluster that is only a copy: the options of the data and the application.
+func (r ClusterRecord) travellingOptions() ([]raftfsm.SharedRecord, error) {
+	values := maps.Clone(r.Settings[settings.Hosts])
+	maps.DeleteFunc(values, func(key, _ string) bool {
+		name, isOption := strings.CutPrefix(key, config.OptionPrefix)
+		return !isOption || !variable.Travels(name)
+	})
+	return settings.FirstHosts(values)
+}
+
+// fixedOptions returns the options with which the data of the chosen backup were created.
+func (m *Restored) fixedOptions() option.Set {
+	set := option.Parse(m.Options)
+	maps.DeleteFunc(set, func(name string, _ option.Option) bool { return variable.FixedDefault(name) == "" })
+	return set
 }

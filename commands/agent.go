@@ -14,6 +14,7 @@ import (
 
 	"ha/agent"
 	"ha/agent/restart/shutdown"
+	"ha/commands/takeover"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/config"
@@ -133,6 +134,7 @@ func agentConfig(c *cli.Context) (config.Config, error) {
 		cfg.MySQL.Port = port
 	}
 	cfg.SetDefaults()
+	takeover.Resume(&cfg)
 	return cfg, cfg.Validate()
 }
 

@@ -71,18 +71,22 @@ func describeSource(v api.HostValue) string {
 
 func hostNotes(hosts ...api.HostSettings) string {
 	var b strings.Builder
-	next := ""
+	var pending []string
 	for _, h := range hosts {
 		if h.Note != "" {
 			fmt.Fprintf(&b, "%s: %s\n", h.Node, h.Note)
 		}
-		for _, v := range h.Values {
+		for key, v := range h.Values {
 			if v.Pending {
-				next = "next: ha mysqld restart --pending\n"
+				pending = append(pending, key)
 			}
 		}
 	}
-	return b.String() + next
+	if len(pending) > 0 {
+		slices.Sort(pending)
+		fmt.Fprintf(&b, "waiting for a restart: %s\nnext: ha mysqld restart --pending\n", strings.Join(slices.Compact(pending), ", "))
+	}
+	return b.String()
 }
 
 // renderHostSettings lists one host's values with their sources.

@@ -45,7 +45,7 @@ func (f FirstStart) Apply(ctx context.Context, s *Server) (applied bool, err err
 	defer root.Close()
 	for _, statement := range f.statements(s.Connections.flavor()) {
 		var fenced string // MariaDB lets root write on a read-only server
-		if err := root.QueryRowContext(ctx, "SELECT @@global.read_only").Scan(&fenced); err != nil {
+		if err := root.QueryRowContext(ctx, "SELECT "+flavor.ReadOnlyExpr).Scan(&fenced); err != nil {
 			return false, err
 		}
 		if fenced != "0" && fenced != "OFF" {

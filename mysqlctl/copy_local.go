@@ -3,9 +3,8 @@ package mysqlctl
 import (
 	"context"
 	"fmt"
-	"strings"
-
-	"ha/mysqlctl/option"
+	"maps"
+	"slices"
 
 	"ha/mysqlctl/flavor"
 )
@@ -39,19 +38,12 @@ func (s *Cloner) Inspected() flavor.Info { return s.conn.lastInfo() }
 // CopyOptions returns the options, as --name=value, that mysqld needs to start on a clone of this
 // server. They must have the values that the data directory was initialized with.
 func (s *Cloner) CopyOptions(ctx context.Context) ([]string, error) {
-	names := []string{"lower_case_table_names", "innodb_page_size", "innodb_data_file_path"}
-	values := make([]string, len(names))
-	dest := make([]any, len(names))
-	for i := range values {
-		dest[i] = &values[i]
+	set, err := (&Monitor{conn: s.conn}).FixedOptions(ctx)
+	var options []string
+	for _, o := range slices.Sorted(maps.Values(set)) {
+		options = append(options, string(o))
 	}
-	if err := s.conn.readOne(ctx, dest, "SELECT @@global."+strings.Join(names, ", @@global.")); err != nil {
-		return nil, err
-	}
-	for i, name := range names {
-		values[i] = string(option.New(name, values[i]))
-	}
-	return values, nil
+	return options, err
 }
 
 // ForgetCluster drops ha's tables and the replication accounts without writing a GTID. It briefly

@@ -51,9 +51,11 @@ func ServerUUIDIn(dir string) (string, error) {
 
 // hasStarted reports whether a server has ever run on the data directory, which is false for a fresh copy.
 // MariaDB creates multi-master.info when it starts.
-func (s *Files) hasStarted() bool {
-	uuid, _ := s.ServerUUIDOnDisk()
-	return uuid != "" || fsutil.MayExist(filepath.Join(s.cfg.DataDir, "multi-master.info"))
+func (s *Files) hasStarted() bool { return hasStarted(s.cfg.DataDir) }
+
+func hasStarted(dir string) bool {
+	uuid, _ := ServerUUIDIn(dir)
+	return uuid != "" || fsutil.MayExist(filepath.Join(dir, "multi-master.info"))
 }
 
 // identityServerID returns the server_id that identifies the server, if it is identified by one.

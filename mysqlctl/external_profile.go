@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"ha/mysqlctl/option"
-
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/option"
+	"ha/mysqlctl/variable"
 )
 
 // ComparePrivileges are the global privileges that an account needs to compare data between servers.
@@ -62,16 +62,6 @@ type Profile struct {
 	Logins map[string]string
 }
 
-// protections are the security variables that must stay ON when another server takes over the writes.
-var protections = []string{"require_secure_transport", "default_table_encryption", "table_encryption_privilege_check",
-	"binlog_encryption", "innodb_redo_log_encrypt", "innodb_undo_log_encrypt",
-	"encrypt_binlog", "innodb_encrypt_log", "innodb_encrypt_tables", "aria_encrypt_tables", "encrypt_tmp_files", "encrypt_tmp_disk_tables"}
-
-// behaviours are variables that change what the statements of clients do.
-var behaviours = []string{"sql_mode", "time_zone", "system_time_zone", "character_set_server", "collation_server", "transaction_isolation",
-	"autocommit", "init_connect", "auto_increment_increment", "max_connections", "max_allowed_packet", "sql_generate_invisible_primary_key",
-	"tx_isolation", "old_mode"}
-
 // Profile reads the profile of the managed server.
 func (s *Monitor) Profile(ctx context.Context) (Profile, error) {
 	p, err := readProfile(ctx, s.conn.flavor(), s.conn.read)
@@ -88,7 +78,7 @@ func (f *Foreign) Profile(ctx context.Context) (Profile, error) {
 
 func readProfile(ctx context.Context, fl flavor.Flavor, q flavor.Querier) (Profile, error) {
 	p := Profile{Variables: make(map[string]string), Logins: make(map[string]string)}
-	names := slices.Concat(protections, behaviours, []string{"event_scheduler", "lower_case_table_names"})
+	names := slices.Concat(variable.Protections, variable.Behaviours, []string{"event_scheduler", "lower_case_table_names"})
 	rows, err := q.Text(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('"+strings.Join(names, "', '")+"')")
 	if err != nil {
 		return p, err
@@ -133,7 +123,7 @@ func (p Profile) Compare(next Profile, enabledEvents bool, discard []string) (lo
 	change := func(name string) string {
 		return fmt.Sprintf("%s from %q to %q", name, p.Variables[name], next.Variables[name])
 	}
-	for _, name := range protections {
+	for _, name := range variable.Protections {
 		if value := p.Variables[name]; (value == "ON" || value == "FORCE") && differs(name) {
 			lost[name] = change(name)
 		}
@@ -149,7 +139,7 @@ func (p Profile) Compare(next Profile, enabledEvents bool, discard []string) (lo
 			lost[plugin] = fmt.Sprintf("authentication plugin %s (used by the account %s) from active to inactive", plugin, account)
 		}
 	}
-	for _, name := range behaviours {
+	for _, name := range variable.Behaviours {
 		if differs(name) {
 			changed = append(changed, change(name))
 		}

@@ -107,6 +107,8 @@ type Config struct {
 	Names *hostnames.Book
 	// Shared, if set, returns the cluster-wide options. They override my.cnf and Inherited, and Options override them.
 	Shared func() option.Set `json:"-"`
+	// DataOptions, if set, returns the values of [variable.Fixed] for a data directory that is new or has just been copied.
+	DataOptions func() option.Set `json:"-"`
 	// Inherited lists the settings that the server had when ha took it over. They override Options.
 	Inherited []Inherited
 	// Delay is the replication delay. 0 leaves the channel's setting unchanged.

@@ -1,6 +1,8 @@
 package mysqlctl
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -50,4 +52,17 @@ func (f *optionFiles) readDir(dir string, depth int) {
 			f.read(filepath.Join(dir, e.Name()), depth)
 		}
 	}
+}
+
+// OptionFilesDigest changes whenever the options that mysqld reads from files may have changed. It starts no process.
+func OptionFilesDigest(c Config) string {
+	hash := sha256.New()
+	for _, path := range OptionFiles(c) {
+		text, err := os.ReadFile(path)
+		fmt.Fprintf(hash, "%s %v %s\n", path, err, text)
+		if info, err := os.Stat(path); err == nil {
+			fmt.Fprintln(hash, info.Mode()) // mysqld ignores a world-writable file
+		}
+	}
+	return string(hash.Sum(nil))
 }

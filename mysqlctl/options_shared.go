@@ -15,10 +15,14 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/go-sql-driver/mysql"
+
+	"ha/internal/memory"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/option"
+	"ha/mysqlctl/variable"
 )
 
 // SharedArgs returns the cluster-wide options as arguments, sorted by name.
@@ -27,24 +31,41 @@ func (c Config) SharedArgs() (args []string) {
 		return nil
 	}
 	for _, o := range slices.Sorted(maps.Values(c.Shared())) {
+		if variable.MayBeMissing(o.Name()) {
+			o = o.Loose()
+		}
 		args = append(args, string(o))
 	}
 	return args
 }
 
-// variableOf returns the system variable that an option sets.
-func variableOf(name string) string {
-	if name == "default_time_zone" {
-		return "time_zone"
+// variableOf returns the variable of the running server that an option sets, or "" if the option has none.
+func (s *Connections) variableOf(ctx context.Context, name string) (string, error) {
+	names := variable.SetBy(name)
+	for len(names) > 1 {
+		known, err := s.flavor().HasVariable(ctx, s.read, names[0])
+		if known || err != nil {
+			return names[0], err
+		}
+		names = names[1:]
 	}
-	return name
+	return strings.Join(names, ""), nil
+}
+
+// hasOption reports whether an option has a variable on the running server, or is known to have none on any.
+func (s *Connections) hasOption(ctx context.Context, name string) (bool, error) {
+	name, err := s.variableOf(ctx, name)
+	if name == "" || err != nil {
+		return err == nil, err
+	}
+	return s.flavor().HasVariable(ctx, s.read, name)
 }
 
 // CheckShared is like ValidateConfig, with other cluster-wide options. Each must have the full name of a variable of
 // the running server, which rules out abbreviations and actions such as --initialize.
 func (s *StartOptions) CheckShared(ctx context.Context, shared option.Set) error {
 	for _, name := range slices.Sorted(maps.Keys(shared)) {
-		known, err := s.conn.flavor().HasVariable(ctx, s.conn.read, variableOf(name))
+		known, err := s.conn.hasOption(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -80,9 +101,10 @@ func (s *StartOptions) checkCollation(ctx context.Context) error {
 
 // CheckText refuses a text that a session of the running server rejects, such as an unknown engine.
 func (s *StartOptions) CheckText(ctx context.Context, o option.Option) error {
-	name, value := variableOf(o.Name()), o.Value()
-	if _, isNumber := asNumber(value); isNumber {
-		return nil
+	value := o.Value()
+	name, err := s.conn.variableOf(ctx, o.Name())
+	if _, isNumber := asNumber(value); isNumber || name == "" || err != nil {
+		return err
 	}
 	if VariableName(name) != name || slices.Contains([]string{"true", "false"}, strings.ToLower(value)) { // SET takes these only without quotes
 		return nil
@@ -109,8 +131,11 @@ func (s *StartOptions) CheckText(ctx context.Context, o option.Option) error {
 }
 
 // CheckValue refuses a value that mysqld would replace: a number below the minimum or with a wrong unit, or an
-// unknown word for a switch.
+// unknown word for a switch. It also refuses a buffer that leaves no memory for backups.
 func (s *StartOptions) CheckValue(ctx context.Context, name, value string) error {
+	if err := checkMemory(name, value, memory.TemporaryServer); err != nil {
+		return err
+	}
 	var minimum, current sql.NullString
 	if err := s.conn.readOne(ctx, []any{&minimum, &current}, s.conn.flavor().MinimumQuery(), name); err != nil && !errors.Is(err, sql.ErrNoRows) {
 		return err
@@ -164,16 +189,32 @@ func (s *StartOptions) checkSwitch(ctx context.Context, name, value string) erro
 	return fmt.Errorf("%w: %s=%s would be read as OFF (write ON or OFF)", ErrInvalidConfig, name, value)
 }
 
-// CheckMemory refuses a buffer that is larger than this host's memory. mysqld would accept it, and be killed.
+// buffers are the variables whose whole size mysqld uses sooner or later.
+var buffers = []string{"innodb_buffer_pool_size", "innodb_log_buffer_size", "key_buffer_size", "query_cache_size", "aria_pagecache_buffer_size"}
+
+// CheckMemory refuses a buffer that is larger than the memory that mysqld may use. It would accept that, and be killed.
 func CheckMemory(options option.Set) error {
-	var kilobytes float64
-	text, _ := os.ReadFile("/proc/meminfo")
-	_, _ = fmt.Sscanf(string(text), "MemTotal: %f", &kilobytes) // stays 0 if it is unknown
-	for _, name := range []string{"innodb_buffer_pool_size", "innodb_log_buffer_size", "key_buffer_size", "query_cache_size", "aria_pagecache_buffer_size"} {
-		number, _ := asNumber(options.Text(name))
-		if n, _ := strconv.ParseFloat(number, 64); kilobytes > 0 && n > kilobytes*1024 {
-			return fmt.Errorf("%w: %s=%s exceeds the host's memory of %.0f MiB", ErrInvalidConfig, name, options.Text(name), kilobytes/1024)
+	for _, name := range buffers {
+		if err := checkMemory(name, options.Text(name), 0); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func checkMemory(name, value string, spare int64) error {
+	number, isNumber := asNumber(value)
+	if !isNumber || !slices.Contains(buffers, name) {
+		return nil
+	}
+	wanted, _ := strconv.ParseFloat(number, 64)
+	switch total := memory.Read("/").Total; {
+	case total == 0:
+	case wanted > float64(total):
+		return fmt.Errorf("%w: %s=%s exceeds the host's memory of %d MiB", ErrInvalidConfig, name, value, total>>20)
+	case wanted > float64(max(total-spare, total/4)):
+		return fmt.Errorf("%w: %s=%s leaves less than %d MiB of the host's %d MiB for the second mysqld of a backup",
+			ErrInvalidConfig, name, value, spare>>20, total>>20)
 	}
 	return nil
 }
@@ -182,14 +223,10 @@ func CheckMemory(options option.Set) error {
 func (s *StartOptions) Persisted(name string) (value string, found bool) {
 	text, _ := os.ReadFile(filepath.Join(s.cfg.DataDir, datadir.PersistedFile))
 	persisted, _ := datadir.ParsePersisted(text)
-	return datadir.PersistedValue(persisted, variableOf(name))
-}
-
-// applierDefaults are session variables that affect DDL and are not in the binary log. A running applier keeps its
-// values, so after SET GLOBAL a replica would create other tables than the primary, or refuse them.
-var applierDefaults = []string{
-	"default_storage_engine", "innodb_strict_mode", "innodb_compression_default", "innodb_ft_enable_stopword",
-	"enforce_storage_engine", "old_mode",
+	if names := variable.SetBy(name); len(names) > 0 {
+		return datadir.PersistedValue(persisted, names[0]) // the others are MariaDB's, which persists nothing
+	}
+	return "", false
 }
 
 // ApplyOption gives a variable of the running server the value that the next start would give it.
@@ -197,7 +234,7 @@ func (s *Server) ApplyOption(ctx context.Context, name string) error {
 	if _, found := s.Options.Persisted(name); found {
 		return nil
 	}
-	if deferredReasons[name] != "" || slices.Contains(applierDefaults, name) {
+	if variable.DeferredReason(name) != "" || variable.KeptByApplier(name) || len(variable.SetBy(name)) == 0 {
 		return ErrStaticVariable
 	}
 	own, _, err := configuredArgs(ctx, s.cfg)
@@ -230,19 +267,69 @@ func (s *Server) ApplyOption(ctx context.Context, name string) error {
 // RunningValue returns the value of an option's variable. If that is known to match the option, or if the agent
 // changes it with the server's role, it returns the option's own text.
 func (s *Server) RunningValue(ctx context.Context, o option.Option) (string, error) {
-	value, err := s.Monitor.ReadVariable(ctx, variableOf(o.Name()))
-	if number, isNumber := asNumber(o.Text()); isNumber && number == value || deferredReasons[o.Name()] != "" {
+	name, err := s.Connections.variableOf(ctx, o.Name())
+	if name == "" || err != nil {
+		return o.Text(), err
+	}
+	value, err := s.Monitor.ReadVariable(ctx, name)
+	if number, isNumber := asNumber(o.Text()); isNumber && number == value || variable.DeferredReason(o.Name()) != "" {
 		return o.Text(), err
 	}
 	return value, err
 }
 
 func (s *Server) setOption(ctx context.Context, name, value string) error {
-	_, err := s.Monitor.SetVariable(ctx, Variable{variableOf(name), value})
+	name, err := s.Connections.variableOf(ctx, name)
+	if err != nil {
+		return err
+	}
+	_, err = s.Monitor.SetVariable(ctx, Variable{name, value})
 	if n, notNumber := strconv.ParseInt(value, 10, 64); conn.IsServerError(err) && notNumber == nil { // a switch takes 1, but not '1'
-		_, err = s.Monitor.SetVariable(ctx, Variable{variableOf(name), n})
+		_, err = s.Monitor.SetVariable(ctx, Variable{name, n})
 	} else if on, isSwitch := switchValues[strings.ToLower(value)]; conn.IsServerError(err) && isSwitch { // nor 'true'
-		_, err = s.Monitor.SetVariable(ctx, Variable{variableOf(name), on})
+		_, err = s.Monitor.SetVariable(ctx, Variable{name, on})
 	}
 	return err
+}
+
+// SetInherited repeats the SET GLOBAL statements of a server from before its takeover, and returns those that fail.
+// Clients that have connected meanwhile would keep the former values, so they are disconnected.
+func (s *Server) SetInherited(ctx context.Context, in Inheritance) (failed []string, err error) {
+	changed := false
+	for _, i := range in.Options {
+		value := option.Option(i.Option).Text()
+		if !i.Dynamic {
+			continue
+		}
+		if now, err := s.Monitor.ReadVariable(ctx, i.Name()); err == nil && SameOptionValue(now, value) {
+			continue
+		}
+		changed = true
+		if s.setOption(ctx, i.Name(), value) != nil {
+			failed = append(failed, i.Name()+"="+value)
+		}
+	}
+	if changed {
+		err = s.Primary.KillClients(ctx)
+	}
+	return failed, err
+}
+
+// TryNewSessions does what a new agent and a new replica do first, because open sessions keep their former values.
+func (s *Server) TryNewSessions(ctx context.Context) error {
+	fresh, err := Inspect(ctx, s.cfg)
+	if err != nil {
+		return err
+	}
+	defer fresh.Connections.Close()
+	if _, err := fresh.Monitor.Status(ctx); err != nil {
+		return err
+	}
+	connector, err := mysql.NewConnector(conn.NewConfig("unix", s.cfg.Socket, s.cfg.Account.User, s.cfg.Account.Password))
+	if err != nil {
+		return err
+	}
+	plain := sql.OpenDB(connector)
+	defer plain.Close()
+	return plain.QueryRowContext(ctx, "SHOW VARIABLES LIKE 'SERVER_ID'").Scan(new(string), new(string))
 }

@@ -2,10 +2,14 @@ package mysqlctl
 
 import (
 	"context"
+	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/option"
+	"ha/mysqlctl/variable"
 )
 
 // NextOptions returns the user's options for the next start, by variable name. An option without a value is ON, and
@@ -49,4 +53,75 @@ func (s *Monitor) KnownGlobals(ctx context.Context, names ...string) (map[string
 	values, err := s.Globals(ctx, known...)
 	delete(values, "kind")
 	return values, err
+}
+
+// Effective is like [NextOptions], with the values of SET PERSIST and of the inherited variables that have no option. It
+// omits the options of the data and the application that the running server does not know.
+func (s *StartOptions) Effective(ctx context.Context) (map[string]string, error) {
+	values, err := NextOptions(ctx, s.cfg)
+	if err != nil {
+		return nil, err
+	}
+	for _, i := range s.cfg.Inherited {
+		if !i.IsOption() {
+			values[i.Name()] = option.Option(i.Option).Text()
+		}
+	}
+	own, inherited, err := configuredArgs(ctx, s.cfg)
+	if err != nil {
+		return nil, err
+	}
+	args := append(own, inheritedArgs(inherited)...)
+	if _, named := values[optimizerSwitch]; named {
+		values[optimizerSwitch] = mergedFlags(args, optimizerSwitch)
+	}
+	running, err := allVariables(ctx, s.conn.read)
+	if err != nil {
+		return nil, err
+	}
+	for name := range running {
+		if value, found := s.Persisted(variable.Option(name)); found {
+			values[variable.Option(name)] = value
+		}
+	}
+	builtIn, err := startValues(ctx, s.cfg.Mysqld, nil)
+	configured := option.Parse(args)
+	maps.DeleteFunc(values, func(name, _ string) bool {
+		_, isOption := builtIn[name]
+		isVariable := slices.ContainsFunc(variable.SetBy(name), func(v string) bool { _, has := running[v]; return has })
+		return variable.Travels(name) && (!isOption && !isVariable || configured[name].Prefix() == "autoset")
+	})
+	return values, err
+}
+
+const optimizerSwitch = "optimizer_switch"
+
+// mergedFlags returns the value of an option of which each use changes only the flags that it names.
+func mergedFlags(args []string, name string) string {
+	flags := map[string]string{}
+	for _, arg := range args {
+		if option.Name(arg) != name {
+			continue
+		}
+		for flag := range strings.SplitSeq(strings.ToLower(option.Option(arg).Text()), ",") {
+			key, _, _ := strings.Cut(flag, "=")
+			flags[key] = flag
+		}
+	}
+	return strings.Join(slices.Sorted(maps.Values(flags)), ",")
+}
+
+// Variables returns all global variables, as SHOW VARIABLES prints them.
+func (s *Monitor) Variables(ctx context.Context) (map[string]string, error) {
+	return allVariables(ctx, s.conn.read)
+}
+
+// Variables is like [Monitor.Variables].
+func (f *Foreign) Variables(ctx context.Context) (map[string]string, error) {
+	return allVariables(ctx, f.read)
+}
+
+func allVariables(ctx context.Context, q flavor.Querier) (map[string]string, error) {
+	rows, err := q.Text(ctx, "SHOW GLOBAL VARIABLES")
+	return pairs(rows), err
 }

@@ -24,7 +24,7 @@ const (
 var ErrErrorLog = errors.New("mysqld does not log shutdowns to the error log file that the agent reads")
 
 // KeepErrorLog makes mysqld log the messages that [Process.AwaitStop] and [Process.ReleasedUnacked] need. It
-// adds log_sink_internal to log_error_services, and raises log_error_verbosity to include warnings.
+// adds log_sink_internal to log_error_services, raises log_error_verbosity to include warnings, and follows a rotation.
 func (s *Monitor) KeepErrorLog(ctx context.Context) error {
 	fl, err := s.conn.runningFlavor()
 	if err != nil || !fl.Has(flavor.ErrorLogComponents) {
@@ -40,6 +40,9 @@ func (s *Monitor) KeepErrorLog(ctx context.Context) error {
 		if expected, err := os.Stat(s.cfg.LogFile); err == nil && !os.SameFile(actual, expected) {
 			return fmt.Errorf("%w: log_error is %s, not %s", ErrErrorLog, path, s.cfg.LogFile)
 		}
+	}
+	if err := s.followRotation(ctx); err != nil {
+		return fmt.Errorf("%w: reopen it after its rotation: %w", ErrErrorLog, err)
 	}
 	if verbosity < warningsVerbosity {
 		if err := s.conn.exec(ctx, "SET GLOBAL "+verbosityName+" = ?", warningsVerbosity); err != nil {
@@ -60,6 +63,20 @@ func (s *Monitor) KeepErrorLog(ctx context.Context) error {
 	}
 	s.log.Warn("added log_sink_internal to log_error_services, because the agent reads mysqld's error log file", "was", services, "is", with)
 	return nil
+}
+
+// followRotation makes mysqld reopen its logs if the error log has been replaced. Debian's logrotate asks for that only
+// while the package's own unit runs.
+func (s *Monitor) followRotation(ctx context.Context) error {
+	open, unknown := os.Stat(fmt.Sprintf("/proc/%d/fd/2", s.proc.PID()))
+	named, err := os.Stat(s.cfg.LogFile)
+	if unknown != nil || !open.Mode().IsRegular() || err == nil && os.SameFile(open, named) {
+		return nil
+	}
+	if err := s.proc.markStart(); err != nil { // it also creates the file, which mysqld may be unable to
+		return err
+	}
+	return s.conn.exec(ctx, "FLUSH NO_WRITE_TO_BINLOG ERROR LOGS, SLOW LOGS, GENERAL LOGS")
 }
 
 // markStart appends a startup line for the running mysqld to the error log file, unless the file has

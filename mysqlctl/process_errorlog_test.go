@@ -33,3 +33,16 @@ func TestKeepErrorLog(t *testing.T) {
 		t.Errorf("the unacknowledged commit was not detected:\n%s", n.Log())
 	}
 }
+
+// logrotate replaces the file, and does not tell a mysqld that its package has not started.
+func TestErrorLogIsReopenedAfterRotation(t *testing.T) {
+	mysqltest.SkipOnMariaDB(t, "the agent does not read shutdowns from its error log")
+	n := mysqltest.Start(t, 1)[0]
+	ctx := mysqltest.Ctx(t, time.Minute)
+	must(t, os.Remove(n.Config.LogFile))
+	must(t, n.Monitor.KeepErrorLog(ctx))
+	n.Signal(syscall.SIGTERM)
+	if by := n.Process.AwaitStop(ctx); by != "SIGTERM" {
+		t.Errorf("stopped by %q", by)
+	}
+}

@@ -14,10 +14,10 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"ha/mysqlctl/option"
-
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/option"
+	"ha/mysqlctl/variable"
 )
 
 // Inheritance lists the settings of a running server that are missing from the configuration that ha
@@ -26,6 +26,8 @@ type Inheritance struct {
 	// BindAddress is the running server's bind_address.
 	BindAddress string      `json:"bind_address,omitempty"`
 	Options     []Inherited `json:"options,omitempty"`
+	// Shared has the cluster-wide settings of the cluster that is created with this server, by key.
+	Shared map[string]string `json:"shared,omitempty"`
 	// Lost lists the settings that a restart by ha cannot preserve.
 	Lost []Loss `json:"-"`
 	// Changes lists the harmless effects of a restart, which are only shown to the operator.
@@ -40,17 +42,6 @@ func (l Loss) String() string { return l.Name + " (" + l.What + ": " + l.Fix + "
 // shownLength is the length at which SHOW VARIABLES truncates a value.
 const shownLength = 1024
 
-// setOnly maps the global variables that have no command-line option to their default values.
-var setOnly = map[string]string{
-	"foreign_key_checks": "ON", "unique_checks": "ON", "sql_auto_is_null": "OFF", "sql_buffer_result": "OFF", "sql_log_off": "OFF",
-	"sql_notes": "ON", "sql_quote_show_create": "ON", "sql_safe_updates": "OFF", "sql_select_limit": "18446744073709551615",
-	"sql_warnings": "OFF", "profiling": "OFF", "keyring_operations": "ON", "default_collation_for_utf8mb4": "utf8mb4_0900_ai_ci",
-	"check_constraint_checks": "ON", "sql_if_exists": "OFF",
-}
-
-// optionOfVariable holds the options that are not named like their variables.
-var optionOfVariable = map[string]string{"time_zone": "default_time_zone", "tx_isolation": "transaction_isolation", "storage_engine": "default_storage_engine"}
-
 var (
 	// notInherited matches the settings that ha does not carry over from a running server: options that are
 	// specific to one start or installation, variables derived from others, and variables that trigger an action.
@@ -63,7 +54,7 @@ var (
 )
 
 func inheritable(name string) bool {
-	return slices.Contains(logAndIDOptions, name) || overrideReason(name) == "" && !notInherited.MatchString(name)
+	return slices.Contains(logAndIDOptions, name) || variable.OverrideReason(name) == "" && !notInherited.MatchString(name)
 }
 
 // Inheritance returns the settings that a server opened by Inspect has in addition to its Config. args
@@ -76,11 +67,10 @@ func (s *StartOptions) Inheritance(ctx context.Context, args, env, discard []str
 	if err != nil {
 		return in, err
 	}
-	rows, err := s.conn.textRows(ctx, "SHOW GLOBAL VARIABLES")
+	running, err := allVariables(ctx, s.conn.read)
 	if err != nil {
 		return in, err
 	}
-	running := pairs(rows)
 	if running["wsrep_on"] == "ON" && isProvider(running["wsrep_provider"]) {
 		return in, ErrGalera
 	}
@@ -194,15 +184,14 @@ func (in *Inheritance) addVariables(ctx context.Context, s *StartOptions, own []
 	if err != nil {
 		return err
 	}
-	asOption := func(name string) string { return cmp.Or(optionOfVariable[name], name) }
 	configured := option.Parse(slices.Concat(own, inheritedArgs(in.Options)))
 	var names, given []string
 	for _, name := range changed {
-		if _, global := running[name]; !global || !inheritable(name) || ReservedReason(name) != "" || isFilter(name) {
+		if _, global := running[name]; !global || !inheritable(name) || variable.ReservedReason(name) != "" || isFilter(name) {
 			continue
 		}
 		names = append(names, name)
-		if o, named := configured[asOption(name)]; named && !o.IsSecret() {
+		if o, named := configured[variable.Option(name)]; named && !o.IsSecret() {
 			given = append(given, strings.TrimSuffix(string(o.Loose()), "="))
 		}
 	}
@@ -213,15 +202,15 @@ func (in *Inheritance) addVariables(ctx context.Context, s *StartOptions, own []
 	atStart["default_time_zone"] = cmp.Or(configured.Text("default_time_zone"), "SYSTEM")
 	for _, name := range names {
 		value := running[name]
-		start, builtIn := atStart[asOption(name)]
+		start, builtIn := atStart[variable.Option(name)]
 		switch stored, isPersisted := persisted[name]; {
 		case isPersisted && !sameSetting(stored, value):
 			in.lose(name, fmt.Sprintf("the current value is %q, but the persisted value is %q", value, stored), "run SET PERSIST with the correct value")
-		case isPersisted, builtIn && sameSetting(start, value), setOnly[name] != "" && sameSetting(setOnly[name], value):
+		case isPersisted, builtIn && sameSetting(start, value), variable.DefaultWithoutOption(name) != "" && sameSetting(variable.DefaultWithoutOption(name), value):
 		case utf8.RuneCountInString(value) >= shownLength:
 			in.lose(name, "SHOW VARIABLES truncates the value, so ha cannot read all of it", s.persistAdvice("set the variable with SET PERSIST, or put it into my.cnf and restart mysqld", "put the variable into my.cnf and restart mysqld"))
 		default: // use --loose, because a later MySQL version or a new data directory may not know the variable
-			in.keep("--loose-"+asOption(name)+"="+value, own, true)
+			in.keep("--loose-"+variable.Option(name)+"="+value, own, true)
 		}
 	}
 	in.dropAliases()

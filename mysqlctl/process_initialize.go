@@ -34,6 +34,7 @@ func (s *StartOptions) initCommand(ctx context.Context) (cmd *exec.Cmd, cleanUp 
 	if init.Program == "" {
 		args, piped := s.userInitArgs()
 		args = slices.Concat(args, init.Options, []string{
+			withoutZone,
 			"--init-file=" + cmp.Or(s.cfg.BootstrapFile, "/dev/null"), // the init_file of my.cnf runs at the first start
 			"--log-error=" + s.cfg.LogFile,                            // my.cnf may name an error log that cannot be written yet
 		})
@@ -54,7 +55,7 @@ func (s *StartOptions) initCommand(ctx context.Context) (cmd *exec.Cmd, cleanUp 
 	file := filepath.Join(s.cfg.DataDir, initStatementsFile)
 	_, inherited := s.userOptions()
 	args := slices.Concat(s.firstArgs(), s.cfg.Options, inheritedArgs(inherited), init.Options, []string{
-		init.StatementsOption + "=" + file, "--tmpdir=" + s.cfg.DataDir, "--log-error=" + s.cfg.LogFile,
+		withoutZone, init.StatementsOption + "=" + file, "--tmpdir=" + s.cfg.DataDir, "--log-error=" + s.cfg.LogFile,
 	})
 	for _, arg := range args {
 		if len(strings.Fields(arg)) > 1 { // the script would split a path, and change the owner of its first part

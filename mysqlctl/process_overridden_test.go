@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"ha/mysqlctl/option"
-
 	"ha/mysqlctl/flavor/detect"
+	"ha/mysqlctl/option"
+	"ha/mysqlctl/variable"
 )
 
 func TestOverridden(t *testing.T) {
@@ -26,7 +26,7 @@ func TestEachOptionHasItsReason(t *testing.T) {
 		}
 		args := New(Config{DataDir: "/none", DefaultsFile: "/my.cnf", Host: "h", Port: 1, User: "u", Options: []string{"--theirs"}}, nil).Options.startArgs(fl, "/init", ownSettings{})
 		for name := range option.Parse(args[slices.Index(args, "--theirs")+1:]) {
-			if overrideReason(name) == "" && name != "init_file" && name != "plugin_load_add" {
+			if variable.OverrideReason(name) == "" && name != "init_file" && name != "plugin_load_add" {
 				t.Errorf("%s: no reason for %s", version, name)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ha/internal/platform"
+	"ha/internal/selinux"
 	"ha/internal/statefile"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/osuser"
@@ -44,12 +45,17 @@ func (s *Server) Initialize(ctx context.Context) error {
 	if err := s.cfg.chown(s.cfg.DataDir); err != nil {
 		return err
 	}
+	s.Files.labelNewData()
 	log, err := s.Process.openLog()
 	if err != nil {
 		return err
 	}
 	defer log.Close()
 	logEnd := fileSize(s.cfg.LogFile)
+	recordOptions, err := s.Files.newDataOptions(ctx)
+	if err != nil {
+		return err
+	}
 	cmd, cleanUp, err := s.Options.initCommand(ctx)
 	if err != nil {
 		return err
@@ -66,7 +72,10 @@ func (s *Server) Initialize(ctx context.Context) error {
 	if err != nil {
 		cause := s.Options.initFailure(ctx, string(out), logEnd) // first, because the error log may be in the data directory
 		_ = removeContents(s.cfg.DataDir)
-		return fmt.Errorf("initialise %s: %w: %w", s.cfg.DataDir, errors.Join(ctx.Err(), err), cause)
+		return s.cfg.blameConfinement(fmt.Errorf("initialise %s: %w: %w", s.cfg.DataDir, errors.Join(ctx.Err(), err), cause))
+	}
+	if err := recordOptions(); err != nil {
+		return err
 	}
 	return s.Files.beginSettings(ctx)
 }
@@ -107,6 +116,14 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 	if err := refuseUnmanageable(fl, userOpts); err != nil {
 		return err
 	}
+	s.Files.labelNewData()
+	recordOptions, err := s.Files.newDataOptions(ctx)
+	if err == nil {
+		err = recordOptions()
+	}
+	if err != nil {
+		return fmt.Errorf("record the options that the data need: %w", err)
+	}
 	w, err := s.Files.settings(userOpts) // first, because a copy is recognized by its missing identity
 	if err == nil {
 		err = s.Files.prepareIdentity(fl)
@@ -139,6 +156,12 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 	s.Primary.scheduler.set(s.cfg.DataDir, startsPaused(fl, userOpts))
 	args = append(args, s.Options.expiryArgs(fl, args)...)
 	err = s.launch(ctx, args)
+	if s.mayStartWithoutZone(err) {
+		args = append(args, withoutZone)
+		if _, err = s.Options.writeInitFile(ctx, fl, fill); err == nil {
+			err = s.launch(ctx, args)
+		}
+	}
 	if option := s.Files.rollBackOption(fl, err); option != "" {
 		s.log.Info("rolling back the transactions that were only prepared when the data were copied")
 		if err = s.launch(ctx, append(args, option)); errors.Is(err, ErrExited) {
@@ -175,7 +198,11 @@ func (s *Server) launch(ctx context.Context, args []string) error {
 	}
 	s.Connections.setProcess(proc)
 	if err := s.becomeReady(ctx, proc); err != nil {
-		return fmt.Errorf("start mysqld: %w: %s", err, process.LastErrorsSince(s.cfg.LogFile, logEnd))
+		err = fmt.Errorf("start mysqld: %w: %s", err, process.LastErrorsSince(s.cfg.LogFile, logEnd))
+		if errors.Is(err, ErrExited) {
+			return s.cfg.blameConfinement(err)
+		}
+		return err
 	}
 	return nil
 }
@@ -258,8 +285,9 @@ func lockedByOther(pid int) error {
 	return fmt.Errorf("%w: process %d came first and has locked the data directory", ErrRunning, pid)
 }
 
-// chown makes mysqld's user the owner of path, when the agent is root.
+// chown makes mysqld's user the owner of path, when the agent is root, and labels it for SELinux.
 func (c Config) chown(path string) error {
+	_ = selinux.LabelFile(path) // mysqld may be unconfined; otherwise it reports the file
 	if c.User == "" || c.User == "root" || os.Geteuid() != 0 {
 		return nil
 	}

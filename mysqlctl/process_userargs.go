@@ -3,6 +3,7 @@ package mysqlctl
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -12,11 +13,11 @@ import (
 	"slices"
 	"strings"
 
-	"ha/mysqlctl/option"
-
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/option"
+	"ha/mysqlctl/variable"
 )
 
 // Inherited is a setting that a server had when ha took it over, but that was in neither my.cnf nor Options.
@@ -34,7 +35,7 @@ type Inherited struct {
 func (i Inherited) Name() string { return option.Name(i.Option) }
 
 // IsOption reports whether the setting can be given on the command line, as opposed to only with SET.
-func (i Inherited) IsOption() bool { return setOnly[i.Name()] == "" }
+func (i Inherited) IsOption() bool { return variable.DefaultWithoutOption(i.Name()) == "" }
 
 func (i Inherited) appliesTo(own option.Set) bool {
 	kept := option.Option(i.Option)
@@ -65,6 +66,9 @@ const maskedOption = "--password=*****"
 // printDefaults returns the options that mysqld reads from option files when given these arguments.
 func printDefaults(ctx context.Context, mysqld string, args ...string) ([]string, error) {
 	out, err := exec.CommandContext(ctx, mysqld, append(args, "--print-defaults")...).Output()
+	if exit, failed := errors.AsType[*exec.ExitError](err); failed {
+		err = fmt.Errorf("%w: %s", err, strings.Join(strings.Fields(string(exit.Stderr)), " "))
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s --print-defaults: %w", mysqld, err)
 	}
@@ -81,8 +85,17 @@ func printedArgs(out []byte) (args []string) {
 	return args
 }
 
-// configuredArgs returns the options of my.cnf, Shared and Options, and the inherited ones that apply.
+// configuredArgs is like hostArgs, and adds the options that the data need to the inherited ones.
 func configuredArgs(ctx context.Context, c Config) (own []string, inherited []Inherited, err error) {
+	if own, inherited, err = hostArgs(ctx, c); err != nil {
+		return nil, nil, err
+	}
+	needed, err := dataOptions(c, option.Parse(slices.Concat(own, inheritedArgs(inherited))))
+	return own, append(inherited, needed...), err
+}
+
+// hostArgs returns the options of my.cnf, Shared and Options, and the inherited ones that apply.
+func hostArgs(ctx context.Context, c Config) (own []string, inherited []Inherited, err error) {
 	if c.DefaultsFile != "" {
 		if own, err = printDefaults(ctx, c.Mysqld, "--defaults-file="+c.DefaultsFile); err != nil {
 			return nil, nil, err

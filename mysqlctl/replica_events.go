@@ -18,7 +18,7 @@ func (s *Events) DisableOnReplica(ctx context.Context) (skipped []EventState, er
 	if s.conn.flavor().Has(flavor.SuperReadOnly) {
 		return nil, nil
 	}
-	events, err := listEvents(ctx, s.conn, "STATUS = 'ENABLED' AND @@global.read_only")
+	events, err := listEvents(ctx, s.conn, "STATUS = 'ENABLED' AND "+flavor.ReadOnlyExpr)
 	if err != nil || len(events) == 0 {
 		return nil, err
 	}

@@ -57,7 +57,7 @@ func (s *Monitor) Hazards(ctx context.Context) ([]Problem, error) {
 	found, err := s.findHazards(ctx, fl, func(string) bool { return true })
 	errs := []error{err}
 	for _, find := range []func(context.Context, flavor.Flavor) ([]Problem, error){
-		s.missingPrivileges, s.sharedID, s.certificate, s.connectionHazards, s.compressionHazards,
+		s.missingPrivileges, s.sharedID, s.certificate, s.connectionHazards, s.localLogins, s.compressionHazards,
 	} {
 		more, err := find(ctx, fl)
 		found, errs = append(found, more...), append(errs, err)
@@ -163,6 +163,17 @@ func (s *Monitor) connectionHazards(ctx context.Context, _ flavor.Flavor) ([]Pro
 		return nil, err
 	}
 	return []Problem{{coded.CodeConnections, fmt.Sprintf("max_connections is %s: the agent and five replicas may need %d connections, in addition to those of the applications", values["max_connections"], fewConnections)}}, nil
+}
+
+// localLogins reports the connected clients whose accounts are bound to this host, apart from those of administrators.
+func (s *Monitor) localLogins(ctx context.Context, _ flavor.Flavor) ([]Problem, error) {
+	users, err := flavor.Column[string](ctx, s.conn.read, `SELECT User FROM mysql.user
+ WHERE CAST(User AS BINARY) IN (SELECT CAST(USER AS BINARY) FROM information_schema.PROCESSLIST WHERE DB IS NOT NULL) AND User NOT IN ('root', ?)
+ GROUP BY User HAVING MIN(Host IN ('localhost', '127.0.0.1', '::1')) ORDER BY User`, s.cfg.Account.User)
+	if len(users) == 0 {
+		return nil, err
+	}
+	return []Problem{{coded.CodeLocalLogin, listed(users) + ": connected with an account that is bound to this host, and cannot write once another is the primary"}}, err
 }
 
 // Globals reads the named global variables, which must exist in every supported MySQL version.

@@ -1,12 +1,15 @@
 package mysqlctl_test
 
 import (
+	"database/sql"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"ha/internal/coded"
+	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -60,4 +63,21 @@ func TestSilentHazards(t *testing.T) {
 	expect(coded.CodeNotUpgraded, "data of MariaDB 10.6 (mysql_upgrade_info)")
 	write(current, n.Value("SELECT @@version"))
 	expect(coded.CodeNotUpgraded, "")
+}
+
+func TestLocalLoginIsAHazard(t *testing.T) {
+	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
+	n.Exec("CREATE USER local@localhost IDENTIFIED BY 'x', anywhere@'%' IDENTIFIED BY 'x'")
+	for _, user := range []string{"local", "anywhere"} {
+		db, err := sql.Open(mysqltest.Driver, user+":x@unix("+n.Config.Socket+")/information_schema")
+		must(t, err)
+		defer db.Close()
+		must(t, db.PingContext(t.Context()))
+	}
+	found, err := n.Monitor.Hazards(t.Context())
+	if err != nil || !slices.ContainsFunc(found, func(p mysqlctl.Problem) bool {
+		return p.Code == coded.CodeLocalLogin && strings.HasPrefix(p.Text, "local: ")
+	}) {
+		t.Errorf("got %v, %v", found, err)
+	}
 }

@@ -1,7 +1,6 @@
 package mysqlctl
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,27 +30,6 @@ func VariableName(name string) string {
 	}
 	return name
 }
-
-// reserved maps each variable that users may not change to the reason. More are listed in overrideReasons.
-var reserved = map[string]string{
-	"read_only": "ha uses it to allow and stop writes", "super_read_only": "ha uses it to allow and stop writes",
-	"tx_read_only":          "turning this variable on would stop replication, because a replica could not record its position",
-	"offline_mode":          "offline mode would prevent replicas and applications from connecting",
-	"innodb_force_recovery": "forced recovery would make InnoDB refuse changes to rows",
-	"sql_log_bin":           "every change must reach the replicas", "binlog_error_action": "every change must reach the replicas",
-	"gtid_purged": "ha relies on GTIDs to compare the servers' transactions", "gtid_next": "ha relies on GTIDs to compare the servers' transactions", "gtid_executed": "ha relies on GTIDs to compare the servers' transactions",
-	"server_uuid":        "ha relies on the UUID in each GTID to compare the servers' transactions",
-	"innodb_doublewrite": "a power loss must not leave partially written pages",
-	"replica_exec_mode":  "a replica must not skip changes", "slave_exec_mode": "a replica must not skip changes",
-	"replica_skip_errors": "a replica must not skip changes", "slave_skip_errors": "a replica must not skip changes",
-	"sql_replica_skip_counter": "a replica must not skip changes", "sql_slave_skip_counter": "a replica must not skip changes",
-	"replicate_events_marked_for_skip": "a replica must not skip changes",
-	"secure_timestamp":                 "a replica must store the same data as the primary", "enforce_storage_engine": "a replica must store the same data as the primary",
-	"replica_preserve_commit_order": "a replica's gtid_executed must have no gaps", "slave_preserve_commit_order": "a replica's gtid_executed must have no gaps",
-}
-
-// ReservedReason returns why users may not change a variable, or "" if they may.
-func ReservedReason(name string) string { return cmp.Or(reserved[name], overrideReason(name)) }
 
 // ErrStaticVariable means that a variable cannot be changed while mysqld runs.
 var ErrStaticVariable = errors.New("it cannot be changed while mysqld runs: set it in mysql.options or in your my.cnf")

@@ -1,6 +1,10 @@
 package mysqlctl
 
-import "testing"
+import (
+	"testing"
+
+	"ha/mysqlctl/variable"
+)
 
 func TestVariableName(t *testing.T) {
 	for name, want := range map[string]string{
@@ -14,25 +18,6 @@ func TestVariableName(t *testing.T) {
 }
 
 // Users may not set a variable that one of ha's guarantees depends on.
-func TestReservedReason(t *testing.T) {
-	names := []string{"read_only", "super_read_only", "rpl_semi_sync_source_timeout", "rpl_semi_sync_slave_enabled", "gtid_mode", "log_bin", "server_id", "sync_relay_log"}
-	for _, c := range checks {
-		names = append(names, c.name)
-		if c.old != "" {
-			names = append(names, c.old)
-		}
-	}
-	for _, name := range names {
-		if ReservedReason(name) == "" {
-			t.Errorf("%s may be set", name)
-		}
-	}
-	for _, name := range []string{"event_scheduler", "max_connections", "innodb_buffer_pool_size", "long_query_time"} {
-		if why := ReservedReason(name); why != "" {
-			t.Errorf("%s may not be set: %s", name, why)
-		}
-	}
-}
 
 func TestAsNumber(t *testing.T) {
 	for text, want := range map[string]string{
@@ -61,6 +46,26 @@ func TestCheckUnit(t *testing.T) {
 	} {
 		if err := checkUnit(c.name, c.value, c.current); (err != nil) != c.refused {
 			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func TestReservedReason(t *testing.T) {
+	names := []string{"read_only", "super_read_only", "rpl_semi_sync_source_timeout", "rpl_semi_sync_slave_enabled", "gtid_mode", "log_bin", "server_id", "sync_relay_log"}
+	for _, c := range checks {
+		names = append(names, c.name)
+		if c.old != "" {
+			names = append(names, c.old)
+		}
+	}
+	for _, name := range names {
+		if variable.ReservedReason(name) == "" {
+			t.Errorf("%s may be set", name)
+		}
+	}
+	for _, name := range []string{"event_scheduler", "max_connections", "innodb_buffer_pool_size", "long_query_time"} {
+		if why := variable.ReservedReason(name); why != "" {
+			t.Errorf("%s may not be set: %s", name, why)
 		}
 	}
 }

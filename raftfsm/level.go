@@ -40,6 +40,8 @@ const (
 	levelTyped = 3
 	// LevelKeepsLog is the first level at which a witness can store the binary log and acknowledge commits.
 	LevelKeepsLog = 2
+	// LevelDataOptions is the level from which the primary records the options with which its data were created.
+	LevelDataOptions = 5
 	// LevelFollower is the first level at which members can be followers.
 	LevelFollower = 2
 )

@@ -78,13 +78,14 @@ func (d rebuildPlanner) isEmpty(p, n *NodeView, m Member) bool {
 
 // provision clones the data onto an empty member. It returns true if the caller must send the member no other
 // orders. It returns false if the member should replay the binary logs instead: the logs hold all data, and the
-// data are small or there is no donor.
+// data are small and the options have no bearing on the logs, or there is no donor.
 func (d rebuildPlanner) provision(p, n *NodeView, m Member) bool {
 	mustClone := !d.replayable(p.Report)
 	if !d.isEmpty(p, n, m) {
 		return false
 	}
-	if !mustClone && (p.Report.DataSize < minCloneSize || m.RebuildsFailed >= maxRebuildAttempts) {
+	prefersClone := p.Report.DataSize >= minCloneSize || p.Report.TableOptions
+	if !mustClone && (!prefersClone || m.RebuildsFailed >= maxRebuildAttempts) {
 		return false
 	}
 	if d.s.RebuildRequested(m.ID) { // an operator has chosen the donor, and the request may have to wait

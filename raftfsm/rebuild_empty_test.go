@@ -232,3 +232,15 @@ func TestEmptyMemberIsCloned(t *testing.T) {
 		})
 	}
 }
+
+// Older logs may have been written under other options than the replay would have.
+func TestEmptyMemberIsCopiedIfOptionsShapeTables(t *testing.T) {
+	for _, configured := range []bool{false, true} {
+		s, v := replicated(t)
+		v.Nodes[0].Report.DataSize, v.Nodes[0].Report.TableOptions = 70<<20, configured
+		m, _ := s.Member("c")
+		if copied := newDecider(&s, &v).rebuilds.provision(&v.Nodes[0], &v.Nodes[2], m); copied != configured {
+			t.Errorf("with such options %t: copied %t", configured, copied)
+		}
+	}
+}

@@ -100,6 +100,9 @@ type Report struct {
 	// It is checked only on a writable server.
 	DisabledEvents int       `json:"sleeping_events,omitempty"`
 	Problems       []Problem `json:"problems,omitempty"`
+	// TableOptions is true if an option is configured that may not have applied to older binary logs, and with which a
+	// replay of those would fail or create other tables.
+	TableOptions bool `json:"table_options,omitempty"`
 	// Blank is true if the server had no user schemas when the agent started or adopted mysqld.
 	Blank bool `json:"blank,omitempty"`
 	// DiskReserve is how many bytes of DiskFree a rebuild must leave unused.

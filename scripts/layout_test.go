@@ -43,6 +43,7 @@ var rules = map[string]rule{
 	"internal/coded/codes":     {layer: 0, also: "internal/coded"},
 	"mysqlctl/gtid":            {layer: 0},
 	"mysqlctl/option":          {layer: 0},
+	"mysqlctl/variable":        {layer: 0, also: "mysqlctl/option"},
 	"mysqlctl/ownschema":       {layer: 0},
 
 	// The decision core, and adapters that know neither the core nor each other.
@@ -75,6 +76,7 @@ var rules = map[string]rule{
 	// Configuration and the protocol.
 	"internal/config":      {layer: 2},
 	"internal/config/host": {layer: 2, also: "internal/config"},
+	"internal/login":       {layer: 2, also: "internal/config"},
 	"internal/settings":    {layer: 2, also: "internal/config"},
 	"internal/api":         {layer: 2},
 	"internal/api/local":   {layer: 2, also: "internal/api internal/config"},

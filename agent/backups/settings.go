@@ -181,6 +181,10 @@ func (svc *Service) try(ctx context.Context, s *raftfsm.State, section settings.
 	if err != nil {
 		return nil, coded.Refused(coded.CodeBackupFailed, "nothing was changed, because %s cannot use the store: %w", svc.Config.Name, err).WithHint("%s", coded.From(err).Hint)
 	}
+	if err := objects.Write(ctx, store.Objects(), p.Object, []byte(s.Cluster)); err != nil {
+		return nil, coded.Refused(coded.CodeBackupFailed, "nothing was changed, because the store does not let %s overwrite an object: %w", svc.Config.Name, err).
+			WithHint("ha keeps the cluster's record up to date there. Remove the retention policy or bucket lock; versioning with Object Lock works.")
+	}
 	notes, err = svc.askMembers(ctx, s, p)
 	if failed := store.Objects().Delete(ctx, p.Object); failed != nil {
 		notes = append(notes, "warning: nothing can expire: "+failed.Error())

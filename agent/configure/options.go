@@ -1,4 +1,4 @@
-// This file applies the cluster-wide options to this host's mysqld, and goes back to earlier ones if it does not start.
+// This file applies the cluster-wide options to this host's running mysqld.
 
 package configure
 
@@ -14,12 +14,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode"
 
+	"ha/agent/component"
 	"ha/agent/node/mysqld"
 	"ha/internal/api"
 	"ha/internal/config"
 	"ha/internal/config/host"
-	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/option"
@@ -28,7 +29,7 @@ import (
 const (
 	retryInterval = time.Second
 	// zoneOption depends on the data: mysqld looks up a named zone in tables that are empty on a new host.
-	zoneOption = "default_time_zone"
+	zoneOption = mysqlctl.ZoneOption
 )
 
 // options is a mysqld that follows the cluster-wide options.
@@ -42,12 +43,15 @@ type options struct {
 	settled   atomic.Int64                        // the revision for which nothing is left to do
 	setErrors sync.Map                            // why SET GLOBAL failed, by option
 	expected  sync.Map                            // what mysqld made of each live option, after rounding, by name
+	reapply   sync.Map                            // the names of options whose variables may have another value than Live says
 	started   chan struct{}
 
 	mu       sync.Mutex // held during a start or a change
-	failures int        // failed starts in a row
-	cause    error      // of the first of them
-	fallback atomic.Pointer[option.Set]
+	failures failedStarts
+	fallback atomic.Pointer[option.Set] // replaces the options of the next start, during a start or a trial
+
+	zoneError atomic.Pointer[error] // why mysqld still lacks the zone that it was started without
+	myCnf     myCnf
 }
 
 // Attach returns md wrapped so that it starts with the cluster's options. server is the real server behind md, and has
@@ -72,7 +76,14 @@ func (svc *Service) NextOptions() option.Set {
 
 // RunWithMysqld applies each change of the options to the running mysqld.
 func (svc *Service) RunWithMysqld(ctx context.Context) error {
-	for o := svc.mysqld.Load(); o != nil && ctx.Err() == nil; {
+	if o := svc.mysqld.Load(); o != nil {
+		component.RunBounded(ctx, o.follow, o.shareDataOptions, o.watchMyCnf)
+	}
+	return nil
+}
+
+func (o *options) follow(ctx context.Context) {
+	for svc := o.svc; ctx.Err() == nil; {
 		_, changed := svc.Effective()
 		var retry <-chan time.Time
 		if err := o.reconcile(ctx); err != nil {
@@ -86,7 +97,6 @@ func (svc *Service) RunWithMysqld(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
-	return nil
 }
 
 func (o *options) save(st host.ClusterOptions) {
@@ -115,18 +125,60 @@ func (o *options) accept(check func(option.Set) error) error {
 		o.save(st)
 		return nil
 	}
-	if err == nil && !maps.Equal(wanted, st.Next) {
-		if err = check(wanted); err != nil && !errors.Is(err, mysqlctl.ErrInvalidConfig) {
-			return err
-		}
+	accepted, rejected, err := acceptable(wanted, st.Next, err, check)
+	if err != nil {
+		return err
 	}
-	if st.Revision, st.Wanted, st.Rejected = section.Revision(), wanted, ""; err != nil {
-		st.Rejected = err.Error()
-	} else {
-		st.Next, o.failures = wanted, 0
+	if !maps.Equal(accepted, st.Next) {
+		o.failures = failedStarts{}
 	}
+	st.Revision, st.Wanted, st.Next, st.Rejected = section.Revision(), wanted, accepted, rejected
 	o.save(st)
 	return nil
+}
+
+// acceptable returns the wanted options, with the former value of each that is refused or that check objects to. If an
+// objection names no option, all are the former ones. An error means that check could not decide.
+func acceptable(wanted, former option.Set, refused error, check func(option.Set) error) (accepted option.Set, why string, err error) {
+	var objections []string
+	accepted = wanted
+	for objection := refused; objection != nil || !maps.Equal(accepted, former); objection = nil {
+		if objection == nil {
+			if objection = check(accepted); objection == nil {
+				break
+			}
+			if !errors.Is(objection, mysqlctl.ErrInvalidConfig) {
+				return nil, "", objection
+			}
+		}
+		objections = append(objections, objection.Error())
+		if next, named := withoutBlamed(accepted, former, objection); named {
+			accepted = next
+		} else {
+			accepted = former
+		}
+	}
+	return accepted, strings.Join(objections, "; "), nil
+}
+
+// withoutBlamed gives the changed options that an error names their former values. It returns false if it names none.
+func withoutBlamed(set, former option.Set, err error) (option.Set, bool) {
+	changed := differing(set, former)
+	blamed := option.NamedIn(err.Error(), changed)
+	if len(blamed) == 0 { // mysqld names only the value of an unknown engine or collation
+		blamed = slices.DeleteFunc(changed, func(name string) bool { return !quotesValue(err.Error(), set.Text(name)) })
+	}
+	for _, name := range blamed {
+		set = withOption(set, name, former[name])
+	}
+	return set, len(blamed) > 0
+}
+
+// quotesValue reports whether a message of mysqld is about a value. Many others contain a word such as InnoDB, or a number.
+func quotesValue(message, value string) bool {
+	message, value = strings.ToLower(message), strings.ToLower(value)
+	isWord := strings.ContainsFunc(value, unicode.IsLetter)
+	return isWord && (strings.Contains(message, "'"+value+"'") || strings.Contains(message, "engine: "+value))
 }
 
 // available reports whether mysqld can check and take new options.
@@ -144,7 +196,12 @@ func (o *options) reconcile(ctx context.Context) error {
 		return err
 	}
 	st := *o.state.Load()
-	for _, name := range differing(st.Live, st.Next) {
+	names := differing(st.Live, st.Next)
+	for name := range o.reapply.Range {
+		names = append(names, name.(string))
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
 		switch err := o.server.ApplyOption(ctx, name); {
 		case errors.Is(err, mysqlctl.ErrStaticVariable):
 		case conn.IsServerError(err): // some variables can be set only while replication is stopped
@@ -158,10 +215,23 @@ func (o *options) reconcile(ctx context.Context) error {
 			st.Live = withOption(st.Live, name, st.Next[name])
 			o.save(st)
 		}
+		o.reapply.Delete(name)
 	}
 	o.recordValues(ctx, st.Live)
 	o.settled.Store(st.Revision)
+	if err := o.completeZone(ctx); err != nil {
+		return err
+	}
 	return o.missingZone()
+}
+
+// completeZone tries to give mysqld the time zone that its data lacked at its start.
+func (o *options) completeZone(ctx context.Context) error {
+	err := o.server.CompleteZone(ctx)
+	if err == nil || conn.IsServerError(err) {
+		o.zoneError.Store(&err)
+	}
+	return err
 }
 
 // recordValues reads the variables of newly applied options, so that describe can tell when a user has changed one.
@@ -175,8 +245,11 @@ func (o *options) recordValues(ctx context.Context, live option.Set) {
 	}
 }
 
-// missingZone returns an error while mysqld lacks the cluster's time zone.
+// missingZone returns an error while mysqld lacks its configured time zone.
 func (o *options) missingZone() error {
+	if why := o.zoneError.Load(); why != nil && *why != nil {
+		return fmt.Errorf("this host runs without its %s until its time zone tables have that zone: %w", zoneOption, *why)
+	}
 	st := o.state.Load()
 	if why, failed := o.setErrors.Load(zoneOption); failed && st.Live[zoneOption] != st.Next[zoneOption] {
 		return fmt.Errorf("this host runs without the cluster's %s until its time zone tables have that zone: %s", zoneOption, why)
@@ -184,57 +257,10 @@ func (o *options) missingZone() error {
 	return nil
 }
 
-// startChoices returns the options to start with, best first. A named zone is left to reconcile if mysqld has not run
-// with it yet, or fails with it, so that an empty server gets all other options.
-func startChoices(st host.ClusterOptions) []option.Set {
-	choices := []option.Set{st.Next}
-	if zone := st.Next.Text(zoneOption); zone != "" && !strings.Contains(zone, ":") {
-		choices = []option.Set{withOption(st.Next, zoneOption, st.Live[zoneOption]), withOption(st.Next, zoneOption, "")}
-	}
-	return slices.CompactFunc(append(choices, st.Live, st.Started), maps.Equal)
-}
-
 // check has the running mysqld check options. A check that was cut short does not count against them.
 func (o *options) check(ctx context.Context, wanted option.Set) error {
 	err := o.server.Options.CheckShared(ctx, wanted)
 	return cmp.Or(ctx.Err(), err)
-}
-
-// Start starts mysqld with the cluster's options. After a failure, the following attempts use the options that mysqld
-// last ran with, and then those that it last started with. Start does not repeat an attempt itself, because the node
-// prepares each one.
-func (o *options) Start(ctx context.Context) error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	defer wait.Signal(o.started)
-	if err := o.accept(mysqlctl.CheckMemory); err != nil { // the start checks the rest
-		return err
-	}
-	st := *o.state.Load()
-	choices := startChoices(st)
-	used := choices[o.failures%len(choices)]
-	o.fallback.Store(&used)
-	defer o.fallback.Store(nil)
-	err := o.Lifecycle.Start(ctx)
-	switch {
-	case err == nil:
-		complete := maps.Equal(withOption(used, zoneOption, st.Next[zoneOption]), st.Next)
-		if !complete && o.failures < len(choices) { // if all choices have failed, the cause was something else
-			st.Rejected = fmt.Sprintf("mysqld did not start after the change of %s: %s", strings.Join(differing(used, st.Next), ", "), o.cause)
-			st.Next, st.StartFailed = used, true
-		}
-		if o.setErrors.Clear(); used[zoneOption] != st.Next[zoneOption] {
-			o.setErrors.Store(zoneOption, "mysqld has just started")
-		}
-		o.expected.Clear()
-		st.Live, st.Started, o.failures = used, used, 0
-		o.save(st)
-	case !errors.Is(err, mysqlctl.ErrRunning):
-		if o.failures++; o.failures == 1 {
-			o.cause = err
-		}
-	}
-	return err
 }
 
 // describe adds the options that this host has from the cluster.

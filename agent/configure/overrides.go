@@ -16,10 +16,13 @@ import (
 // persistPoll is how often the agent looks for the effects of SET PERSIST.
 const persistPoll = 10 * time.Second
 
-// FillReport adds the overridden keys. It does no I/O, because the data directory may hang.
+// FillReport adds what is known about this host's options. It does no I/O, because the data directory may hang.
 func (svc *Service) FillReport(r *raftfsm.Report) {
 	if keys := svc.overridden.Load(); keys != nil {
 		r.Overrides = *keys
+	}
+	if o := svc.mysqld.Load(); o != nil {
+		r.TableOptions = o.myCnf.affectsReplay.Load()
 	}
 }
 

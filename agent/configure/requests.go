@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"ha/agent/cluster/rpc"
@@ -63,10 +63,20 @@ func (svc *Service) set(ctx context.Context, ask api.SetSettings) (reply api.Sha
 		if text, err = next.Encode(); len(text) > raftfsm.MaxSharedRecord {
 			return "", coded.Usage("the settings are longer than %d bytes", raftfsm.MaxSharedRecord).WithHint("Keep long values in my.cnf.")
 		}
-		if ask.DryRun {
-			text = stored
+		if err != nil {
+			return "", err
 		}
-		return text, cmp.Or(err, svc.askMembers(ctx, proposal{next, differing(old.Values, next.Values)}))
+		p := proposal{Section: next, Changed: differing(old.Values, next.Values)}
+		if ask.DryRun {
+			_, err := svc.askMembers(ctx, p)
+			return stored, err
+		}
+		p.Named = slices.Sorted(maps.Keys(changes))
+		running, err := svc.askMembers(ctx, p)
+		if err != nil {
+			return "", err
+		}
+		return text, svc.tryOnReplica(ctx, p, running)
 	})
 	if err != nil {
 		return reply, err
@@ -94,6 +104,10 @@ func (svc *Service) set(ctx context.Context, ask api.SetSettings) (reply api.Sha
 type proposal struct {
 	Section settings.Section `json:"section"`
 	Changed []string         `json:"changed"`
+	// Named has the keys that the operator has given. Their variables are set again even if nothing changes.
+	Named []string `json:"named,omitempty"`
+	// Try asks a replica to apply the new options.
+	Try bool `json:"try,omitempty"`
 }
 
 // newOptions returns the keys of the options that get a new value. A removal needs no check, so that it is always possible.
@@ -103,14 +117,17 @@ func (p proposal) newOptions() []string {
 	})
 }
 
-// askMembers fails if a member refuses the proposal, or if no mysqld has checked its new options.
-func (svc *Service) askMembers(ctx context.Context, p proposal) error {
-	var checked atomic.Bool
+// askMembers returns the members whose mysqld has checked the proposal's new options. It fails if there is none, or if
+// a member refuses.
+func (svc *Service) askMembers(ctx context.Context, p proposal) (checked []raftfsm.NodeID, err error) {
+	var mu sync.Mutex
 	members := svc.Cluster.State().Members
 	results := rpc.FanOut(members, func(m raftfsm.Member) error {
 		byMysqld, err := rpc.CallWithin[bool](ctx, api.SettingsTimeout, svc.HTTP, m.Address, api.PathSettingsCheck, p)
 		if byMysqld {
-			checked.Store(true)
+			mu.Lock()
+			defer mu.Unlock()
+			checked = append(checked, m.ID)
 		}
 		return err
 	})
@@ -118,21 +135,21 @@ func (svc *Service) askMembers(ctx context.Context, p proposal) error {
 	for i, err := range results {
 		switch refusal, answered := errors.AsType[*coded.Error](err); {
 		case answered:
-			return refusal
+			return nil, refusal
 		case errors.Is(err, context.DeadlineExceeded):
 			unfinished = append(unfinished, members[i].Name+": timed out")
 		case err != nil:
 			unfinished = append(unfinished, members[i].Name+": "+err.Error())
 		}
 	}
-	if checked.Load() || len(p.newOptions()) == 0 {
-		return nil
+	if len(checked) > 0 || len(p.newOptions()) == 0 {
+		return checked, nil
 	}
 	if len(unfinished) > 0 {
-		return coded.Refused(coded.CodeNotReady, "nothing was changed, because no mysqld finished checking the options (%s)", strings.Join(unfinished, "; ")).
+		return nil, coded.Refused(coded.CodeNotReady, "nothing was changed, because no mysqld finished checking the options (%s)", strings.Join(unfinished, "; ")).
 			WithHint("check `ha status` and the load of the hosts, and try again; KEY= removes an option without a check")
 	}
-	return coded.Refused(coded.CodeNotReady, "nothing was changed, because no mysqld is running to check the options").WithHint("`ha status` shows why; KEY= removes an option without a check")
+	return nil, coded.Refused(coded.CodeNotReady, "nothing was changed, because no mysqld is running to check the options").WithHint("`ha status` shows why; KEY= removes an option without a check")
 }
 
 // check refuses settings that this host cannot use, and reports whether its mysqld has checked them.
@@ -146,11 +163,24 @@ func (svc *Service) check(ctx context.Context, p proposal) (byMysqld bool, err e
 		return false, refuse(coded.CodeHTTP, err)
 	}
 	o := svc.mysqld.Load()
-	if o == nil || !o.available() || len(p.newOptions()) == 0 {
+	if o == nil || !o.available() {
+		return false, nil
+	}
+	for _, key := range p.Named {
+		name, isOption := strings.CutPrefix(key, config.OptionPrefix)
+		if isOption && o.state.Load().Live.Has(name) {
+			o.reapply.Store(name, true)
+		}
+	}
+	if len(p.newOptions()) == 0 {
 		return false, nil
 	}
 	wanted, err := svc.Config.SharedOptions(values)
-	if err == nil {
+	if err == nil && p.Try {
+		if byMysqld, err = o.try(ctx, wanted, p.newOptions()); err == nil {
+			return byMysqld, nil
+		}
+	} else if err == nil {
 		err = o.check(ctx, wanted)
 		for _, key := range p.newOptions() {
 			name := strings.TrimPrefix(key, config.OptionPrefix)
@@ -208,7 +238,9 @@ func (svc *Service) describe(ctx context.Context, revision int64) (h api.HostSet
 		h.Values[key] = api.HostValue{Value: value, Source: api.FromHost}
 	}
 	for _, p := range svc.Problems() {
-		notes = append(notes, p.Text)
+		if p.Code != coded.CodeOption { // the change may just have ended it
+			notes = append(notes, p.Text)
+		}
 	}
 	h.Note = strings.Join(notes, "; ")
 	return h, nil

@@ -45,7 +45,7 @@ func TestUncheckedOptionsNameTheCause(t *testing.T) {
 		}
 		svc := withSecret(t.TempDir(), "one")
 		svc.Cluster, svc.HTTP = fixedCluster{state: state}, &http.Client{Transport: checkAnswers{}}
-		err := svc.askMembers(t.Context(), proposal{settings.Section{Values: map[string]string{key: c.value}}, []string{key}})
+		_, err := svc.askMembers(t.Context(), proposal{Section: settings.Section{Values: map[string]string{key: c.value}}, Changed: []string{key}})
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}

@@ -1,5 +1,5 @@
 // Package configure gives this host the cluster-wide options of mysqld, notifications and HTTP endpoints. service.go
-// follows the replicated state, options.go applies the options to mysqld, and requests.go serves `ha config`.
+// follows the replicated state, options.go and start.go apply the options to mysqld, and requests.go serves `ha config`.
 //
 // internal/config decides which keys can be cluster-wide, and internal/settings stores them. The backup settings are in
 // agent/backups, and the policy is in raftfsm.
@@ -101,8 +101,11 @@ func (svc *Service) adopt(c settings.Copy) {
 func (svc *Service) Problems() []raftfsm.Problem {
 	problems := svc.current.Load().problems
 	if o := svc.mysqld.Load(); o != nil {
+		if edits := o.myCnf.problems.Load(); edits != nil {
+			problems = slices.Concat(problems, *edits)
+		}
 		if why := o.state.Load().Rejected; why != "" {
-			return append(slices.Clip(problems), raftfsm.Problem{Code: coded.CodeClusterOptions, Text: "this host keeps its former options instead of the cluster's: " + why})
+			return append(slices.Clip(problems), raftfsm.Problem{Code: coded.CodeClusterOptions, Text: "this host keeps its former values for some of the cluster's options: " + why})
 		}
 		if err := o.missingZone(); err != nil {
 			return append(slices.Clip(problems), raftfsm.Problem{Code: coded.CodeClusterOptions, Text: err.Error()})

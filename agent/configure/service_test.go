@@ -2,6 +2,7 @@ package configure
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"testing"
 
@@ -56,12 +57,13 @@ func TestRestartKeepsSettings(t *testing.T) {
 // failingStarts fails a number of times.
 type failingStarts struct {
 	mysqld.Lifecycle
-	left int
+	left    int
+	message string
 }
 
 func (f *failingStarts) Start(context.Context) error {
 	if f.left--; f.left >= 0 {
-		return mysqlctl.ErrExited
+		return fmt.Errorf("%w: %s", mysqlctl.ErrExited, f.message)
 	}
 	return nil
 }
@@ -94,20 +96,19 @@ func TestStartFallsBack(t *testing.T) {
 	}
 }
 
-// An empty server cannot start with a named zone. It gets the other options, and the zone stays wanted.
-func TestStartDefersNamedZone(t *testing.T) {
+// Data that have the named zone start with it, because clients can write at once. Others get the remaining options, and
+// the zone stays wanted.
+func TestStartDefersNamedZoneOnlyAfterAFailure(t *testing.T) {
 	const zone = "Europe/Berlin"
-	for failures, live := range []option.Set{nil, {zoneOption: option.New(zoneOption, zone)}} { // a new host, and one that lost its data
+	for failures := range 2 {
 		svc := withSecret(t.TempDir(), "one")
-		if err := (host.ClusterOptions{Next: live, Live: live, Started: live}).Write(svc.Config); err != nil {
-			t.Fatal(err)
-		}
 		publish(svc, publish(svc, settings.Section{}, config.OptionPrefix+zoneOption, zone), config.OptionPrefix+"back_log", "77")
-		md := svc.Attach(&mysqld.Server{Lifecycle: &failingStarts{left: failures}}, nil, nil)
+		md := svc.Attach(&mysqld.Server{Lifecycle: &failingStarts{left: failures, message: "unknown default time zone"}}, nil, nil)
 		for range failures + 1 {
 			_ = md.Start(t.Context())
 		}
-		if got := host.ReadClusterOptions(svc.Config); got.Started.Has(zoneOption) || !got.Started.Has("back_log") || got.Next.Text(zoneOption) != zone || len(svc.Problems()) == 0 {
+		got, deferred := host.ReadClusterOptions(svc.Config), failures > 0
+		if got.Started.Has(zoneOption) == deferred || !got.Started.Has("back_log") || got.Next.Text(zoneOption) != zone || (len(svc.Problems()) > 0) != deferred {
 			t.Errorf("after %d failures: %+v", failures, got)
 		}
 	}

@@ -26,6 +26,7 @@ type diagnosis struct {
 	drift         atomic.Pointer[drift]
 	known         atomic.Pointer[knownVariables]
 	clusterStatus func(context.Context) (api.Status, error)
+	unreadable    unreadableTables // only Run uses it
 }
 
 func (svc *diagnosis) LocalRoutes(mux *http.ServeMux) {

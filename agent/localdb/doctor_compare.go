@@ -5,12 +5,15 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"ha/agent/cluster/rpc"
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/doctor"
+	"ha/mysqlctl/option"
+	"ha/mysqlctl/variable"
 	"ha/raftfsm"
 )
 
@@ -43,6 +46,19 @@ func (svc *diagnosis) comparedVariables(ctx context.Context) (map[string]string,
 	}
 	delete(values, "kind")
 	svc.known.Store(&knownVariables{version, slices.Sorted(maps.Keys(values))})
+	own := option.Parse(svc.Config.MySQL.Options)
+	for _, name := range slices.Collect(maps.Keys(values)) {
+		if _, persisted := n.Admin.Options.Persisted(variable.Option(name)); persisted {
+			values[doctor.OverrideKey(name)] = api.FromPersist
+		} else if own.Has(variable.Option(name)) {
+			values[doctor.OverrideKey(name)] = api.FromHost
+		}
+	}
+	engines, err := n.Admin.Monitor.Engines(ctx)
+	if err != nil {
+		return nil, err
+	}
+	values[enginesKey] = strings.Join(engines, " ")
 	values[doctor.Scheduler] = doctor.SchedulerAsPrimary(svc.Config.MySQL.PrimaryVariables.List(), n.Admin, values[doctor.Scheduler])
 	return values, nil
 }

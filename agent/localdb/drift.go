@@ -69,5 +69,7 @@ func (svc *diagnosis) compareWithPrimary(ctx context.Context, s *raftfsm.State) 
 		return nil, err
 	}
 	nodes := map[string]map[string]string{primary.Name: theirs, svc.Config.Name: own}
-	return doctor.Drift(primary.Name, svc.Config.Name, nodes, func() bool { return len(doctor.EnabledEvents(ctx, svc.Node().Admin)) > 0 }), nil
+	found := doctor.Drift(primary.Name, svc.Config.Name, nodes, func() bool { return len(doctor.EnabledEvents(ctx, svc.Node().Admin)) > 0 })
+	engines, err := svc.engineProblems(ctx, missingEngines(theirs, own))
+	return append(found, engines...), err
 }

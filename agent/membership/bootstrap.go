@@ -18,6 +18,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/config/host"
 	"ha/internal/fsutil"
+	"ha/internal/settings"
 	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/mysqlctl"
@@ -64,11 +65,25 @@ func (svc *Service) bootstrapCluster(ctx context.Context) error {
 		if err := backup.Inherit(dir, &c); err != nil {
 			return err
 		}
+	} else if err := svc.shareInherited(&c); err != nil {
+		return err
 	}
 	if _, _, err := svc.conn.Raft.Apply(ctx, c.Encode()); err != nil {
 		return coded.Failed("bootstrap the cluster: %w", err)
 	}
 	svc.Log.Info("cluster bootstrapped", "cluster", svc.Cluster.ClusterID(), "node", svc.Config.Name)
+	return nil
+}
+
+// shareInherited gives a new cluster the settings that a takeover has chosen for it.
+func (svc *Service) shareInherited(c *raftfsm.Command) error {
+	in, err := host.ReadInheritance(svc.Config)
+	if err == nil {
+		c.Records, err = settings.FirstHosts(in.Shared)
+	}
+	if err != nil {
+		return coded.Failed("read the settings of the takeover: %w", err)
+	}
 	return nil
 }
 

@@ -65,6 +65,8 @@ type Config struct {
 	InMaintenance func() bool
 	// Alone, if set, reports whether this node is the only member that has a mysqld or acknowledges commits.
 	Alone func() bool
+	// OnlyMember, if set, reports whether the Raft group consists of this node, so that no other can have been promoted.
+	OnlyMember func() bool
 	// MayRelaxOrder, if set, is raftfsm.MayRelaxOrder for this node.
 	MayRelaxOrder func(order raftfsm.Token, sourceUUID string) bool
 	// PrimaryReport, if set, fetches the primary's last report, or returns nil.

@@ -12,6 +12,7 @@ import (
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
 	"ha/mysqlctl"
+	"ha/raftfsm"
 	"ha/xtra"
 )
 
@@ -32,9 +33,14 @@ func (n *Node) takeOverMysqld(ctx context.Context) {
 	if !n.md.Process.Alive() {
 		return
 	}
+	stored := n.tokens.Now()
+	role := stored.Role
 	epoch, left := n.lease.Remaining()
-	role := n.tokens.Now().Role
 	st, err := n.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
+	if err == nil && !st.ReadOnly && role == lease.RolePrimary && n.cfg.OnlyMember != nil && n.cfg.OnlyMember() && !n.inMaintenance() {
+		n.lease.Grant(stored.PrimaryEpoch, n.cfg.Clock.Boottime(), raftfsm.DefaultPolicy().Lease) // it is its own coordinator
+		epoch, left = n.lease.Remaining()
+	}
 	switch {
 	case err == nil && st.SuperReadOnly:
 		// The server is read-only. A SET super_read_only that is still blocked would look the same, but no such

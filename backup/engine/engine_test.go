@@ -89,11 +89,9 @@ func TestTail(t *testing.T) {
 }
 
 func TestPrepareMemory(t *testing.T) {
-	for meminfo, want := range map[string]int64{
-		"": minPrepareMemory, "MemFree: 1 kB\nMemAvailable:    4194304 kB\n": 1 << 30, "MemAvailable: 99999999 kB\n": maxPrepareMemory,
-	} {
-		if got := prepareMemory(meminfo); got != want {
-			t.Errorf("%q: %d, want %d", meminfo, got, want)
+	for available, want := range map[int64]int64{0: minPrepareMemory, 4 << 30: 1 << 30, 100 << 30: maxPrepareMemory} {
+		if got := prepareMemory(available); got != want {
+			t.Errorf("%d: %d, want %d", available, got, want)
 		}
 	}
 }

@@ -43,9 +43,10 @@ const (
 
 // stageMarks are parts of the messages about a stage. mariadb-backup prints the first before it asks for the lock.
 var stageMarks = map[string]stage{
-	"BACKUP STAGE BLOCK_DDL":    blocksDDL,
-	"BACKUP STAGE BLOCK_COMMIT": blocksCommits,
-	"All tables unlocked":       unlocked,
+	"BACKUP STAGE BLOCK_DDL":      blocksDDL,
+	"BACKUP STAGE BLOCK_COMMIT":   blocksCommits,
+	"FLUSH TABLES WITH READ LOCK": blocksCommits, // xtrabackup, for MyISAM tables on a server without backup locks
+	"All tables unlocked":         unlocked,
 }
 
 // locks follows a tool's messages to learn what it blocks. The tool's own timeouts do not cover these stages.

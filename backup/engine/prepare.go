@@ -3,11 +3,10 @@ package engine
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
+	"ha/internal/memory"
 	"ha/internal/wait"
 )
 
@@ -24,10 +23,9 @@ const (
 func (e Engine) prepare(ctx context.Context, dir string) error {
 	ctx, watch := wait.NewWatchdog(ctx, prepareIdle, fmt.Errorf("killed because it used neither CPU nor disk for %s", prepareIdle))
 	defer watch.Cancel(nil)
-	meminfo, _ := os.ReadFile("/proc/meminfo") // if the file cannot be read, minPrepareMemory is used
 	stderr := &tail{}
 	defaults := "--defaults-file=" + filepath.Join(dir, "backup-my.cnf") // the donor's InnoDB settings, which --no-defaults would skip
-	cmd := tool(ctx, stderr, e.path(e.backup), defaults, "--prepare", fmt.Sprintf("--use-memory=%d", prepareMemory(string(meminfo))), "--target-dir="+dir)
+	cmd := tool(ctx, stderr, e.path(e.backup), defaults, "--prepare", fmt.Sprintf("--use-memory=%d", prepareMemory(memory.Read("/").Available)), "--target-dir="+dir)
 	if err := cmd.Start(); err != nil {
 		return exitError(ctx, cmd, stderr, err)
 	}
@@ -37,9 +35,6 @@ func (e Engine) prepare(ctx context.Context, dir string) error {
 
 // prepareMemory returns the value for --use-memory. It takes only a quarter of the available memory, because
 // mysqld may be running too.
-func prepareMemory(meminfo string) int64 {
-	var kB int64
-	_, rest, _ := strings.Cut(meminfo, "MemAvailable:")
-	_, _ = fmt.Sscan(rest, &kB)
-	return min(max(kB<<10/4, minPrepareMemory), maxPrepareMemory)
+func prepareMemory(available int64) int64 {
+	return min(max(available/4, minPrepareMemory), maxPrepareMemory)
 }

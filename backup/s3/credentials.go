@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"os/user"
 	"path/filepath"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -64,13 +65,24 @@ func findCredentials(file string) (origin, error) {
 			return staticKeys(v.AccessKeyID, v.SecretAccessKey, v.SessionToken)
 		}
 	}
-	dir := filepath.Join(cmp.Or(os.Getenv("HOME"), "/"), ".aws")
+	dir := filepath.Join(homeDir(), ".aws")
 	found, err := readProfile(cmp.Or(os.Getenv("AWS_CONFIG_FILE"), filepath.Join(dir, "config")),
 		cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(dir, "credentials")))
 	if err != nil && (hasWebIdentity() || hasContainerRole()) {
 		return origin{role: true}, nil
 	}
 	return found, err
+}
+
+// homeDir also works under systemd, which sets no HOME for root's services.
+func homeDir() string {
+	if home := os.Getenv("HOME"); home != "" {
+		return home
+	}
+	if u, err := user.Current(); err == nil {
+		return u.HomeDir
+	}
+	return "/"
 }
 
 func hasWebIdentity() bool { return os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "" }

@@ -14,6 +14,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/memory"
 	"ha/internal/size"
 )
 
@@ -27,13 +28,19 @@ func (v *view) fresh(volumes []object, state *object) bool {
 // checkValues makes the checks that need no cluster. memoryLimit is 0 if there is none.
 func (r *Release) checkValues(memoryLimit int64) error {
 	pool := r.options().Text("innodb_buffer_pool_size")
-	if n, err := size.Parse(regexp.MustCompile(`[KMGT]$`).ReplaceAllString(strings.ToUpper(pool), "${0}iB")); err == nil && memoryLimit > 0 && n >= memoryLimit {
-		return coded.Usage("innodb_buffer_pool_size (%s) does not fit into resources.limits.memory", pool).WithHint("Leave about a quarter of the memory for the rest.")
+	var spare int64
+	if len(r.Backup) > 0 {
+		spare = memory.TemporaryServer
+	}
+	n, err := size.Parse(regexp.MustCompile(`[KMGT]$`).ReplaceAllString(strings.ToUpper(pool), "${0}iB"))
+	if err == nil && memoryLimit > 0 && (n >= memoryLimit || n+spare > memoryLimit) {
+		return coded.Usage("innodb_buffer_pool_size (%s) does not fit into resources.limits.memory", pool).
+			WithHint("Leave about a quarter of the memory for the rest, and another %s for the second mysqld of a backup.", size.Text(memory.TemporaryServer))
 	}
 	if len(r.Backup) == 0 {
 		return nil
 	}
-	_, err := new(config.Config).WithSharedBackup(r.Backup)
+	_, err = new(config.Config).WithSharedBackup(r.Backup)
 	return cmp.Or(err, config.CheckMinutes(r.Backup))
 }
 

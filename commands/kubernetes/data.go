@@ -11,12 +11,12 @@ import (
 
 	"ha/internal/api"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/mysqlctl/option"
+	"ha/mysqlctl/variable"
 	"ha/raftfsm"
 )
 
-// dataOptionsKey in the cluster's Secret has the values of [config.DataOptions] as a JSON object, with "" for a default.
+// dataOptionsKey in the cluster's Secret has the values of [variable.Fixed] as a JSON object, with "" for a default.
 // Unlike an annotation, the pods can read it.
 const dataOptionsKey = "data-options"
 
@@ -62,7 +62,7 @@ func (j *Job) lastServer(ctx context.Context, v *view) *raftfsm.Report {
 
 func encodeDataOptions(options option.Set) []byte {
 	values := map[string]string{}
-	for _, name := range config.DataOptions {
+	for _, name := range variable.Fixed() {
 		values[name] = options.Value(name)
 	}
 	text, _ := json.Marshal(values) // strings always encode
@@ -73,7 +73,7 @@ func encodeDataOptions(options option.Set) []byte {
 func checkDataOptions(recorded []byte, options option.Set) error {
 	var values map[string]string
 	_ = json.Unmarshal(recorded, &values) // missing in a Secret that the user has made
-	for _, name := range config.DataOptions {
+	for _, name := range variable.Fixed() {
 		if old, known := values[name]; known && old != options.Value(name) {
 			return coded.Refused(coded.CodeMysqldConfig, "%s must stay at %s, with which the data were created", name, cmp.Or(old, "its default")).
 				WithHint("Correct the values, and repeat the Helm command. To change this option, load a dump into a new release.")

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"text/template"
 
+	"ha/internal/apparmor"
 	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/internal/wire"
@@ -238,6 +239,10 @@ func initData(ctx context.Context, cfg mysqlctl.Config, dir string) error {
 	err := mysqlctl.New(cfg, nil).Initialize(ctx)
 	if ctx.Err() != nil {
 		return ctx.Err()
+	}
+	if p := apparmor.Confining(cfg.Mysqld); p != nil && errors.Is(err, mysqlctl.ErrConfined) {
+		sandbox := apparmor.Resolve(filepath.Dir(dir))
+		return coded.Refused(coded.CodeAppArmor, "AppArmor denies %s access to %s", cfg.Mysqld, sandbox).WithHint("As root, %s", p.Advice(sandbox+"** rwk,"))
 	}
 	if err != nil {
 		return coded.Failed("%s: %w", cfg.Mysqld, err).

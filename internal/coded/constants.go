@@ -95,6 +95,7 @@ const (
 	CodeKilledCommit     = "HA-KILLED-COMMIT"
 	CodeLimits           = "HA-LIMITS"
 	CodeLoading          = "HA-LOADING"
+	CodeLocalLogin       = "HA-LOCAL-LOGIN"
 	CodeLocked           = "HA-LOCKED"
 	CodeLogGap           = "HA-LOG-GAP"
 	CodeLogLost          = "HA-LOG-LOST"

@@ -11,6 +11,7 @@ import (
 
 	"ha/mysqlctl"
 	"ha/mysqlctl/option"
+	"ha/mysqlctl/variable"
 )
 
 const (
@@ -19,9 +20,6 @@ const (
 	// EmptyValue is how an empty option is written, because KEY= removes a setting.
 	EmptyValue = `""`
 )
-
-// DataOptions are the variables that keep the values with which a data directory was created.
-var DataOptions = []string{"aria_block_size", "innodb_page_size", "lower_case_table_names"}
 
 // hostOptions match the variables that stay in each host's own files. Abbreviations and options that are not variables
 // need no entry, because [mysqlctl.StartOptions.CheckShared] refuses them.
@@ -35,7 +33,7 @@ var hostOptions = []struct {
 	{regexp.MustCompile(`^(wsrep|group_replication|mysqlx|report|gtid|proxy_protocol|version|clone_valid)(_|$)|_port$|^skip_(networking|grant_tables)$|` +
 		`^(innodb_read_only|relay_log_purge|disabled_storage_engines|allow_suspicious_udfs)$`),
 		"can cut a server off from its agent or its cluster"},
-	{regexp.MustCompile(`^(` + strings.Join(DataOptions, "|") + `|innodb_undo_tablespaces)$|encrypt`),
+	{regexp.MustCompile(`^(` + strings.Join(variable.Fixed(), "|") + `|innodb_undo_tablespaces)$|encrypt`),
 		"must match the data, also where a backup is restored"},
 }
 
@@ -71,7 +69,7 @@ func whyNotSharedOption(name, value string) string {
 	const instead = ": set it in each host's my.cnf or mysql.options"
 	o := option.New(name, value)
 	_, managed := managedOptions[name]
-	switch why := mysqlctl.ReservedReason(name); {
+	switch why := variable.ReservedReason(name); {
 	case mysqlctl.VariableName(name) == "" || strings.HasPrefix(name, "maximum_"):
 		return "is not the name of a system variable"
 	case why != "":

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/variable"
 )
 
 // Variables maps MySQL system variables to their values.
@@ -74,7 +75,7 @@ func (c *Config) checkVariablesOf(f *problems, key string, vs Variables) {
 		default:
 			f.add(key, "%s has the value %v: use a string, a number, true or false", name, value)
 		}
-		why := mysqlctl.ReservedReason(name)
+		why := variable.ReservedReason(name)
 		switch follows := slices.Contains(followerVariables, name); {
 		case why == "" || follows && c.Role == RoleFollower:
 		case follows:

@@ -5,11 +5,15 @@ package doctor
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
+	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/mysqlctl/variable"
 	"ha/raftfsm"
 )
 
@@ -29,7 +33,12 @@ func Drift(primary, replica string, nodes map[string]map[string]string, hasEvent
 	}
 	var names []string
 	for _, d := range differing(nodes) {
-		if !d.advice {
+		switch {
+		case variable.FixedDefault(d.name) != "":
+			found = append(found, raftfsm.Problem{Code: coded.CodeClusterOptions,
+				Text: fmt.Sprintf("its data were created with %s=%s, but those of the primary %s with %s", d.name, nodes[replica][d.name], primary, nodes[primary][d.name]),
+				Next: "ha rebuild --node " + replica + " --from " + primary})
+		case !d.advice:
 			names = append(names, d.name)
 		}
 	}
@@ -39,11 +48,29 @@ func Drift(primary, replica string, nodes map[string]map[string]string, hasEvent
 	return append(found, raftfsm.Problem{Code: coded.CodeSettingsDiffer,
 		Text: "if it becomes the primary, these settings change for clients: " + strings.Join(names, ", "),
 		Next: fmt.Sprintf("to keep the values of the primary %s, %s; to use those of %s, %s",
-			primary, howToSet(nodes[primary], names...), replica, howToSet(nodes[replica], names...))})
+			primary, howToAlign(nodes, primary, names...), replica, howToAlign(nodes, replica, names...))})
 }
 
-// optionNames has the variables whose option has another name.
-var optionNames = map[string]string{"time_zone": "default_time_zone", "tx_isolation": "transaction_isolation"}
+// OverrideKey returns the key under which a node's variables say what keeps one from following the cluster's settings:
+// [api.FromPersist] or [api.FromHost].
+func OverrideKey(name string) string { return "source of " + name }
+
+// howToAlign says how to give all hosts the values that the named variables have on one node.
+func howToAlign(nodes map[string]map[string]string, model string, names ...string) string {
+	var steps []string
+	for _, node := range slices.Sorted(maps.Keys(nodes)) {
+		for _, name := range names {
+			switch source := nodes[node][OverrideKey(name)]; {
+			case nodes[node][name] == nodes[model][name]:
+			case source == api.FromPersist:
+				steps = append(steps, "run `RESET PERSIST "+name+"` on "+node)
+			case source == api.FromHost:
+				steps = append(steps, "remove "+variable.Option(name)+" from mysql.options on "+node+" and restart its agent")
+			}
+		}
+	}
+	return strings.Join(append(steps, howToSet(nodes[model], names...)), ", then ")
+}
 
 var plainWord = regexp.MustCompile(`^[\w,.:+/-]+$`)
 
@@ -52,13 +79,15 @@ func howToSet(values map[string]string, names ...string) string {
 	var args, steps []string
 	seen := map[string]bool{}
 	for _, name := range names {
-		option, value := cmp.Or(optionNames[name], name), cmp.Or(values[name], config.EmptyValue)
+		option, value := variable.Option(name), cmp.Or(values[name], config.EmptyValue)
 		key := config.OptionPrefix + option
 		switch _, refused := new(config.Config).SharedOptions(map[string]string{key: value}); {
 		case seen[option]:
 		case name == "system_time_zone":
 			steps = append(steps, "give every host the time zone "+value)
-		case refused != nil, name == "tx_isolation": // a cluster-wide option must have the name of its variable
+		case variable.FixedDefault(name) != "":
+			steps = append(steps, "make a node with "+name+"="+value+" the primary and rebuild the others")
+		case refused != nil:
 			steps = append(steps, "set "+option+"="+value+" in every host's my.cnf")
 		case plainWord.MatchString(value):
 			args = append(args, key+"="+value)

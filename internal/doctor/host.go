@@ -1,16 +1,14 @@
 package doctor
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"ha/internal/apparmor"
 	"ha/internal/coded"
 	"ha/internal/platform"
 	"ha/mysqlctl"
@@ -128,48 +126,25 @@ func (h *Host) unitOf(pid int) string {
 
 // appArmor reports an AppArmor profile that denies mysqld access to its data.
 func (h *Host) appArmor() []finding {
-	const profile, local = "/etc/apparmor.d/usr.sbin.mysqld", "/etc/apparmor.d/local/usr.sbin.mysqld"
-	if !strings.Contains(h.read("/sys/kernel/security/apparmor/profiles"), "mysqld (enforce)") {
+	p := apparmor.Enforced(h.Root)
+	if p == nil {
 		return nil
 	}
-	rules := h.read(profile) + h.read(local)
-	dir := filepath.Clean(h.Config.MySQL.DataDir)
-	if strings.Contains(rules, dir+"**") { // this wildcard also covers the clones, logs and sockets that ha keeps next to the data directory
+	run := h.Mysqld
+	run.DataDir = h.Config.MySQL.DataDir
+	rules := run.DeniedRules(p, true)
+	if rules == "" {
 		return nil
 	}
-	more := dir + "** rwk,"
-	if socket := h.Mysqld.Socket; socket != "" && !strings.HasPrefix(socket, dir) {
-		more += " " + resolveLinks(filepath.Dir(socket)) + "/** rwk,"
-	}
-	return []finding{{code: coded.CodeAppArmor, text: "AppArmor denies mysqld access to " + dir + ", or to the sibling directories used for rebuilds",
-		do: "add `" + more + "` to " + local + ", then: apparmor_parser -r " + profile + " (or: ha doctor --fix)",
+	return []finding{{code: coded.CodeAppArmor,
+		text: "AppArmor denies mysqld access to " + filepath.Clean(run.DataDir) + ", or to the files beside it that rebuilds and backups need",
+		do:   p.Advice(rules) + " (or: ha doctor --fix)",
 		fix: func(ctx context.Context) (string, error) {
-			if err := appendLine(h.path(local), more+" # copies and sockets of ha"); err != nil {
+			if err := p.Extend(ctx, rules); err != nil {
 				return "", err
 			}
-			if out, err := exec.CommandContext(ctx, "apparmor_parser", "-r", h.path(profile)).CombinedOutput(); err != nil {
-				return "", fmt.Errorf("%s now contains `%s`, but apparmor_parser -r %s failed: %w: %s", local, more, profile, err, bytes.TrimSpace(out))
-			}
-			return "`" + more + "` was added to " + local, nil
+			return "`" + rules + "` was added to " + p.Local(), nil
 		}}}
-}
-
-// resolveLinks resolves symbolic links in path (such as /var/run), as AppArmor does. The end of the path
-// need not exist, because a service's directory under /run exists only while the service runs.
-func resolveLinks(path string) string {
-	if to, err := filepath.EvalSymlinks(path); err == nil || path == filepath.Dir(path) {
-		return to
-	}
-	return filepath.Join(resolveLinks(filepath.Dir(path)), filepath.Base(path))
-}
-
-func appendLine(path, line string) error {
-	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString("\n" + line + "\n")
-	return errors.Join(err, f.Close())
 }
 
 // overrides reports the mysqld options from the operator's configuration that ha replaces with its own values.

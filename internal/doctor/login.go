@@ -7,17 +7,23 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ha/internal/config"
+	"ha/internal/login"
 	"ha/mysqlctl"
 )
 
 // usualSockets lists the socket paths that MySQL packages use.
 var usualSockets = []string{"/run/mysqld/mysqld.sock", "/var/lib/mysql/mysql.sock", "/tmp/mysql.sock"}
 
-// LogInAs makes CheckServer use the operator's account. It also finds the socket of a mysqld that no
-// agent started.
-func (h *Host) LogInAs(account mysqlctl.Account) {
-	h.Mysqld.Account = account
+// LogInWith makes CheckServer use the operator's account, from the file of --login. It also finds the socket of a
+// mysqld that no agent started.
+func (h *Host) LogInWith(file string) error {
+	account, err := login.Read(file)
+	h.Mysqld.Account = mysqlctl.Account{User: account.User, Password: account.Password}
+	h.findSocket()
+	return err
+}
+
+func (h *Host) findSocket() {
 	pid, ours := h.mysqld()
 	if pid == 0 || ours {
 		return
@@ -53,25 +59,4 @@ func (h *Host) listensAt(pid int) string {
 		}
 	}
 	return ""
-}
-
-// Client reads the MySQL user and password from the [client] section of an option file. The default is root without a password.
-func Client(file string) mysqlctl.Account {
-	account := mysqlctl.Account{User: "root"}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return account
-	}
-	o := config.ParseOptionFile(string(text), "[client]")
-	account.User, account.Password = cmp.Or(o["user"], account.User), o["password"]
-	return account
-}
-
-// ClientFile returns the path of the operator's my.cnf.
-func ClientFile() string {
-	home, err := os.UserHomeDir()
-	if err != nil {
-		return ""
-	}
-	return filepath.Join(home, ".my.cnf")
 }

@@ -66,8 +66,11 @@ func Run(ctx context.Context, c *config.Config, file string, login string, fix b
 		d.Skipped = append(d.Skipped, "variables, accounts and tables: no mysqld is running on "+c.MySQL.DataDir)
 		return d, nil
 	}
-	h.LogInAs(Client(cmp.Or(login, ClientFile())))
+	unreadable := h.LogInWith(login)
 	found, err := h.CheckServer(ctx, fix)
+	if err != nil {
+		err = cmp.Or(unreadable, err)
+	}
 	d.Add(found...)
 	if err != nil {
 		d.Skipped = append(d.Skipped, "variables, accounts and tables: "+err.Error()+" (start the agent, or give a my.cnf with a valid account: --login FILE)")

@@ -9,6 +9,7 @@ import (
 
 	"ha/internal/api"
 	"ha/internal/coded"
+	"ha/internal/memory"
 	"ha/internal/size"
 	"ha/mysqlctl"
 )
@@ -55,7 +56,7 @@ func (h *Host) CheckServer(ctx context.Context, fix bool) ([]api.Finding, error)
 	for _, p := range hazards {
 		// Administrators need such an account. A running agent reports it as a problem when it writes over TCP.
 		watched := h.Agent && p.Code == coded.CodeIgnoresReadOnly
-		found = append(found, finding{code: p.Code, text: p.Text, advisory: watched})
+		found = append(found, finding{code: p.Code, text: p.Text, advisory: watched || p.Code == coded.CodeLocalLogin})
 	}
 	return applyFixes(ctx, h.Config.Name, append(found, h.resourceUse(ctx, s.Monitor)...), fix), err
 }
@@ -79,8 +80,10 @@ func (h *Host) resourceUse(ctx context.Context, monitor *mysqlctl.Monitor) []fin
 	}
 	out := h.longLogs(logs...)
 	pool, _ := strconv.ParseInt(v["innodb_buffer_pool_size"], 10, 64)
-	if all := h.kilobytes("/proc/meminfo", "MemTotal:"); all > 0 && pool > all/10*9 {
-		out = append(out, finding{code: coded.CodeBufferPool, text: fmt.Sprintf("innodb_buffer_pool_size is %s, and this host has %s of memory: when the pool is full the kernel kills mysqld", size.Text(pool), size.Text(all))})
+	if all := memory.Read(h.path("/")).Total; all > 0 && pool > min(all/10*9, all-memory.TemporaryServer) {
+		out = append(out, finding{code: coded.CodeBufferPool, text: fmt.Sprintf(
+			"innodb_buffer_pool_size is %s, and mysqld may use %s of memory: with a full pool, the kernel may kill it, at the latest during a backup",
+			size.Text(pool), size.Text(all))})
 	}
 	return out
 }

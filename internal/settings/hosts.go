@@ -8,6 +8,7 @@ import (
 	"ha/internal/config"
 	"ha/internal/statefile"
 	"ha/internal/wire"
+	"ha/raftfsm"
 )
 
 // Hosts is the section with mysqld's options, the notifications and the HTTP endpoints.
@@ -51,6 +52,19 @@ func (s Section) With(changes map[string]string, secrets wire.Secrets) (next Sec
 		next.Sealed = nil
 	}
 	return next, err
+}
+
+// FirstHosts returns the shared records of a new cluster whose section Hosts has these values, and no credential.
+func FirstHosts(values map[string]string) ([]raftfsm.SharedRecord, error) {
+	if len(values) == 0 {
+		return nil, nil
+	}
+	section, err := Section{}.With(values, wire.Secrets{})
+	if err != nil {
+		return nil, err
+	}
+	text, err := section.Encode()
+	return []raftfsm.SharedRecord{{Key: Key(Hosts), Text: text}}, err
 }
 
 // Copy is the section Hosts as a host last saw it. A restarted agent uses it until it has a quorum.

@@ -228,6 +228,10 @@ var (
 		Holds:     "the locations of the logs, and the `server_id`",
 		IfDamaged: noMysqld,
 		Remedy:    "check that log_bin and relay_log in my.cnf name the existing logs, and remove the file"})
+	DataOptions = declare(File{Name: ".ha_options", Place: Server, Durable: true, Mode: 0o644, Key: "options",
+		Holds:     "options that copied or restored data need, such as `lower_case_table_names`",
+		IfDamaged: noMysqld,
+		Remedy:    "give my.cnf the primary's lower_case_table_names and innodb_page_size, and remove the file"})
 	GTIDBase = declare(File{Name: ".ha_gtid_base", Place: Server, Durable: true, Key: "executed",
 		Holds:     "the executed GTIDs at mysqld's last start",
 		IfDamaged: "the position is unknown until mysqld runs"})

@@ -33,7 +33,7 @@ func (b *statusBuilder) adviceFor(tableFor adviceTable, class raftfsm.ErrorClass
 // startAdvice returns the advice for a mysqld that does not start, by the class of the error.
 func startAdvice(fl flavor.Flavor) map[raftfsm.ErrorClass]advice {
 	return map[raftfsm.ErrorClass]advice{
-		raftfsm.ClassUnknownOption:  {text: "remove SUBJECT from the my.cnf of NODE, or from mysql.options in its ha.toml: this version of mysqld does not know that option"},
+		raftfsm.ClassUnknownOption:  {text: "remove SUBJECT from the my.cnf of NODE, or from mysql.options in its ha.toml: this mysqld does not know that option. If it belongs to a plugin or component, give it the prefix loose- instead"},
 		raftfsm.ClassBadOption:      {text: "correct the option in the my.cnf of NODE, or in mysql.options of its ha.toml"},
 		raftfsm.ClassNoDefaultsFile: {text: "create SUBJECT, or correct mysql.defaults_file in the ha.toml of NODE"},
 		raftfsm.ClassDiskFull:       {text: "free up space on the file system of mysql.data_dir on NODE"},

@@ -40,6 +40,7 @@ var problemKinds = map[string]problemKind{
 	coded.CodeOtherFlavor:  {degrades: true},
 
 	coded.CodeClusterOptions: {degrades: true},
+	coded.CodeMysqldConfig:   {degrades: true},
 
 	coded.CodeOfflineMode:   {stopsClients: true},
 	coded.CodeRefusesWrites: {stopsClients: true},

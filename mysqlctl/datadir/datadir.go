@@ -7,7 +7,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"ha/mysqlctl/ownschema"
 )
 
 // Contents lists a data directory, except for hidden files and lost+found, which do not keep mysqld
@@ -39,4 +42,13 @@ func MakePublicDir(dir string) error {
 		return err
 	}
 	return os.Chmod(dir, 0o755)
+}
+
+// MayHaveUserSchemas reports whether a data directory has a subdirectory that a new server lacks, or cannot be read.
+func MayHaveUserSchemas(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	return err != nil || slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		isSystem := slices.Contains([]string{"mysql", "sys", "performance_schema", "lost+found", ownschema.Name}, e.Name())
+		return !e.Type().IsRegular() && e.Type()&fs.ModeSocket == 0 && !isSystem && !strings.ContainsAny(e.Name()[:1], ".#")
+	})
 }

@@ -149,3 +149,14 @@ func (s Set) Value(name string) string {
 	}
 	return s[name].Value()
 }
+
+var nameLike = regexp.MustCompile(`[a-z][a-z0-9_]*`)
+
+// NamedIn returns those of the names that a message mentions, in any spelling.
+func NamedIn(message string, names []string) []string {
+	var mentioned []string
+	for _, word := range nameLike.FindAllString(strings.ToLower(strings.ReplaceAll(message, "-", "_")), -1) {
+		mentioned = append(mentioned, Name(word))
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !slices.Contains(mentioned, name) })
+}

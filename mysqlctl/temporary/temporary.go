@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/variable"
 )
 
 // stopTimeout limits a shutdown or a kill.
@@ -37,7 +38,7 @@ func Config(c mysqlctl.Config, data, suffix string, more ...string) mysqlctl.Con
 	}
 	c.DataDir, c.Host, c.Port = data, "", 0
 	c.Socket, c.PidFile = Socket(c.Socket, suffix), c.PidFile+suffix
-	return c.WithOptions(slices.Concat(options, inside, more)...)
+	return c.WithOptions(slices.Concat(options, variable.LenientOptions(), inside, more)...)
 }
 
 // New returns a server with that configuration, not yet started. It dies with this process.

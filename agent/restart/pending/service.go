@@ -32,6 +32,8 @@ const (
 	checkInterval = 5 * time.Second
 	// checkTimeout limits one comparison, including the validation by mysqld.
 	checkTimeout = 30 * time.Second
+	// revalidateAfter is how long a rejection is believed. It may end without an edit, when a plugin is installed.
+	revalidateAfter = time.Minute
 	// maxChanges is how many changes are listed, so that reports and the replicated state stay small.
 	maxChanges = 12
 )
@@ -43,6 +45,15 @@ type service struct {
 
 	installed atomic.Pointer[installed]
 	found     atomic.Pointer[finding]
+	verdict   verdict // only check uses it
+}
+
+// verdict is the result of validating the files with a fingerprint, while one mysqld process ran.
+type verdict struct {
+	fingerprint string
+	exited      <-chan struct{}
+	at          time.Time
+	err         error
 }
 
 // installed is what the files with a given fingerprint would start.
@@ -115,7 +126,11 @@ func (s *service) check(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	exited := s.server.Process.Exited()
-	switch next, err := s.compare(ctx, s.env.LastReport().Version); {
+	next, err := s.compare(ctx, s.env.LastReport().Version)
+	if err == nil && len(next.Changes) > 0 {
+		err = s.validateOnce(ctx)
+	}
+	switch {
 	case errors.Is(err, mysqlctl.ErrInvalidConfig) && ctx.Err() == nil:
 		s.found.Store(&finding{exited, raftfsm.Problem{Code: coded.CodeMysqldConfig, Text: "the next start would fail: " + err.Error()}})
 	case err != nil:
@@ -125,6 +140,19 @@ func (s *service) check(ctx context.Context) {
 	default:
 		s.found.Store(nil)
 	}
+}
+
+// validateOnce has mysqld check its options, unless it has given its verdict on the same files before.
+func (s *service) validateOnce(ctx context.Context) error {
+	files, exited := s.installed.Load().fingerprint, s.server.Process.Exited()
+	if last := s.verdict; last.fingerprint == files && last.exited == exited && (last.err == nil || time.Since(last.at) < revalidateAfter) {
+		return last.err
+	}
+	err := s.server.Options.ValidateConfig(ctx)
+	if ctx.Err() == nil && (err == nil || errors.Is(err, mysqlctl.ErrInvalidConfig)) {
+		s.verdict = verdict{files, exited, time.Now(), err}
+	}
+	return err
 }
 
 // validated returns the pending changes, provided that the installed binary accepts its configuration.

@@ -13,11 +13,11 @@ import (
 	"strings"
 	"time"
 
-	"ha/mysqlctl/option"
-
 	"ha/internal/api"
+	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
+	"ha/mysqlctl/option"
 )
 
 const (
@@ -58,16 +58,8 @@ func describeBinary(mysqld string) string {
 
 // fingerprint changes whenever a snapshot may have changed. Unlike takeSnapshot, it starts no process.
 func fingerprint(c mysqlctl.Config) string {
-	hash := sha256.New()
-	fmt.Fprintln(hash, c.SharedArgs())
-	for _, path := range mysqlctl.OptionFiles(c) {
-		text, err := os.ReadFile(path)
-		fmt.Fprintf(hash, "%s %v %s\n", path, err, text)
-		if info, err := os.Stat(path); err == nil {
-			fmt.Fprintln(hash, info.Mode()) // mysqld ignores a world-writable file
-		}
-	}
-	return describeBinary(c.Mysqld) + string(hash.Sum(nil))
+	ofData, _, _ := statefile.DataOptions.In(c.DataDir).Read() // takeSnapshot reports a damaged file
+	return fmt.Sprint(describeBinary(c.Mysqld), c.SharedArgs(), ofData, mysqlctl.OptionFilesDigest(c))
 }
 
 // changedOptions returns the sorted names of the options that differ.

@@ -18,6 +18,16 @@ type ClusterOptions struct {
 	Rejected string     `json:"rejected,omitempty"`
 	// StartFailed means that Wanted was rejected by a start of mysqld, rather than by a check.
 	StartFailed bool `json:"start_failed,omitempty"`
+	// Data has the options with which the primary's data were created.
+	Data option.Set `json:"data,omitempty"`
+	// Hidden has the options that override my.cnf, by name.
+	Hidden map[string]HiddenOption `json:"hidden,omitempty"`
+}
+
+// HiddenOption is what my.cnf said when an option that overrides it got its value. A later edit has no effect.
+type HiddenOption struct {
+	By    option.Option `json:"by"`
+	MyCnf string        `json:"my_cnf"`
 }
 
 // ReadClusterOptions returns the zero value if none can be read. The agent then gets them from the cluster.

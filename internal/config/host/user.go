@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"ha/internal/config"
+	"ha/internal/selinux"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/osuser"
@@ -56,6 +57,7 @@ func PrepareDirs(c *config.Config) error {
 			if err := os.Chown(dir, a.Uid, a.Gid); err != nil {
 				return err
 			}
+			_ = selinux.Restore(dir) // mysqld may be unconfined; otherwise it reports the socket
 		}
 		reopenSocketDir(dir, packagedSocketDir)
 		if real == path {

@@ -184,7 +184,7 @@ func (d accountsPart) ReplicationAccounts(ctx context.Context, q flavor.Querier,
 
 func (accountsPart) HasUserAccounts(ctx context.Context, q flavor.Querier, except ...string) (bool, error) {
 	var others int
-	err := q.One(ctx, []any{&others}, `SELECT COUNT(*) FROM mysql.user WHERE NOT (Host = 'localhost' AND (User IN ('mysql.sys', 'mysql.session', 'mysql.infoschema')
+	err := q.One(ctx, []any{&others}, `SELECT COUNT(*) FROM mysql.user WHERE NOT (Host = 'localhost' AND (User IN ('mysql.sys', 'mysql.session', 'mysql.infoschema', 'percona.telemetry')
  OR FIND_IN_SET(User, `+flavor.Quote(strings.Join(except, ","))+`) OR User = 'root' AND authentication_string = '')) AND NOT (`+isReplicationAccount+`)`)
 	return others > 0, err
 }
