@@ -25,7 +25,8 @@ func setupCommand() *cli.Command {
 		ArgsUsage: "[NAME=VALUE...]",
 		Description: "Run it as root: without flags on the first host, and with --join on the others. It finds the server,\n" +
 			"shows its plan, writes /etc/ha, starts the agent and waits until the node is a member. It can be\n" +
-			"repeated, and leaves a server with data to `ha takeover`. See docs/start/install.md.\n" +
+			"repeated. See docs/start/install.md. A single running server with data becomes the primary, once\n" +
+			"you have agreed to its restart (docs/start/one-server.md). Replicas are left to `ha takeover`.\n" +
 			"With --restore, the arguments name the store as in `ha backup config`: to, or s3, endpoint, region\n" +
 			"and credentials_file.\n" +
 			"Exit codes: 0 done, 1 failed, 2 usage, 3 refused, 5 timed out, 6 the cluster is unreachable.",
@@ -36,6 +37,9 @@ func setupCommand() *cli.Command {
 			&cli.StringFlag{Name: "listen", Usage: "`ADDRESS` of this host, if it has several; for a router, where applications connect"},
 			&cli.StringFlag{Name: "secret-file", Usage: "`FILE` with the cluster's secret or the router's credential (default: a prompt, or standard input)"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "show the plan, and change nothing"},
+			&cli.BoolFlag{Name: "yes", Usage: "restart a server with data without asking"},
+			takeoverLoginFlag(),
+			discardFlag(),
 			&cli.BoolFlag{Name: "restore", Usage: "start the cluster from a backup; the following flags are those of ha restore"},
 			&cli.BoolFlag{Name: "replace", Usage: "replace the lost cluster: go on with its backups, and attract its routers"},
 			identityFlag(),
@@ -51,6 +55,7 @@ func runSetup(c *cli.Context) (err error) {
 	prog := newProgress(c.App.ErrWriter)
 	defer prog.done()
 	r := setup.Request{Join: addressList(c, "join"), Listen: c.String("listen"), Witness: c.Bool("witness"), Router: c.Bool("router"),
+		Login: c.String("login"), Discard: c.StringSlice("discard"), ShowSecret: isTerminal(c.App.Writer),
 		SecretFile: c.String("secret-file"), Ask: func(what string) (string, error) { return askSecret(c, what) }}
 	if c.IsSet("join") && len(r.Join) == 0 {
 		return coded.Usage("ha setup: --join is empty").WithHint("Give the address of a host of the cluster.")
@@ -61,7 +66,7 @@ func runSetup(c *cli.Context) (err error) {
 	if os.Geteuid() != 0 {
 		return coded.Usage("ha setup needs root").WithHint("Run it with sudo. `ha sandbox up` starts a cluster without root.")
 	}
-	host := setup.ThisHost(prog.update)
+	host := setup.ThisHost(prog.update, prog.line)
 	if !c.Bool("dry-run") {
 		defer func() {
 			if err := host.RecordJoin(c.Context, r); err != nil {
@@ -77,8 +82,14 @@ func runSetup(c *cli.Context) (err error) {
 	for _, s := range plan.Steps {
 		steps = append(steps, s.Text)
 	}
-	if err := printText(c, cmp.Or(numbered(steps), "nothing to change\n")); err != nil || c.Bool("dry-run") {
-		return cmp.Or(err, plan.Refusal)
+	if err := printText(c, cmp.Or(numbered(steps), "nothing to change\n")+renderNotices(plan.Notices)); err != nil {
+		return err
+	}
+	if plan.Restarts && agreesToRestart(c) {
+		plan.Consent()
+	}
+	if c.Bool("dry-run") {
+		return plan.Outcome()
 	}
 	summary, err := plan.Run(c.Context)
 	if err != nil {
@@ -86,6 +97,17 @@ func runSetup(c *cli.Context) (err error) {
 	}
 	prog.done()
 	return printText(c, summary)
+}
+
+// agreesToRestart asks a person at a terminal. A script must give --yes, because earlier releases refused it here.
+func agreesToRestart(c *cli.Context) bool {
+	in, isFile := c.App.Reader.(*os.File)
+	if c.Bool("yes") || c.Bool("dry-run") || !isFile || !isTerminal(in) || !isTerminal(c.App.ErrWriter) {
+		return c.Bool("yes")
+	}
+	fmt.Fprintln(c.App.ErrWriter, "mysqld restarts once, and its clients cannot connect meanwhile.")
+	yes, _ := confirmed(c.Context, c) // no answer is no consent
+	return yes
 }
 
 // setupRestore returns the restore that the command line asks for, or nil.

@@ -3,16 +3,16 @@ package commands
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"ha/agent"
 	"ha/commands/takeover"
-	"ha/internal/coded"
+	"ha/internal/api/local"
 	"ha/internal/config"
 )
 
@@ -25,15 +25,23 @@ func takeoverCommand() *cli.Command {
 			"Exit codes: 0 done, 1 failed, 2 invalid configuration, 3 refused, 5 timed out.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE`", EnvVars: []string{"HA_CONFIG"}, Value: "/etc/ha/ha.toml"},
-			&cli.StringFlag{Name: "login", Usage: "my.cnf `FILE` with a [client] account that has all privileges (default: ~/.my.cnf, else root without a password)"},
+			takeoverLoginFlag(),
 			&cli.BoolFlag{Name: "dry-run", Usage: "show what would happen, and change nothing"},
-			&cli.StringSliceFlag{Name: "discard", Usage: "`NAME` of a setting of the running mysqld that need not be kept; may be repeated"},
+			discardFlag(),
 			&cli.BoolFlag{Name: "back", Usage: "undo the takeover: run mysqld as before (stop the agent first)"},
 			&cli.DurationFlag{Name: "timeout", Value: 15 * time.Minute, Usage: "`TIME` for mysqld to stop, start and resume replication"},
 			outputFlag("text", "json"),
 		},
 		Action: takeOver,
 	}
+}
+
+func takeoverLoginFlag() cli.Flag {
+	return &cli.StringFlag{Name: "login", Usage: "my.cnf `FILE` with a [client] account that has all privileges (default: ~/.my.cnf, else root without a password)"}
+}
+
+func discardFlag() cli.Flag {
+	return &cli.StringSliceFlag{Name: "discard", Usage: "`NAME` of a setting of the running mysqld that need not be kept; may be repeated"}
 }
 
 func takeOver(c *cli.Context) error {
@@ -66,21 +74,14 @@ func takeOver(c *cli.Context) error {
 	}
 	prog := newProgress(c.App.ErrWriter)
 	defer prog.done()
-	prog.update("stopping mysqld")
-	if err := t.StopOld(ctx); err != nil {
-		return err
-	}
-	prog.update("preparing the data")
-	if err := t.RepairGTIDs(ctx); err != nil {
-		return err
-	}
-	cfg.Follow = t.Begin == takeover.BeginFollow
-	cfg.Found = t.Begin != takeover.BeginJoin
-	if err := runTemporaryAgent(ctx, cfg, prog); err != nil {
+	temporary := &temporaryAgent{cfg: &cfg, begin: t.Begin}
+	err = t.Run(ctx, temporary, prog.update)
+	if err = cmp.Or(err, temporary.Stop(ctx)); err != nil {
 		return err
 	}
 	prog.done()
-	return printText(c, "done: now enable the agent: systemctl enable --now ha ha-step-down (mysqld keeps running)\n")
+	return printText(c, "done: now enable the agent: systemctl enable --now ha ha-step-down (mysqld keeps running)\n"+
+		"mysqld belongs to your login session until its next restart: run `ha mysqld restart "+cfg.Name+"` once a replica has joined\n")
 }
 
 // planTakeover plans the takeover. Except in a dry run, it first waits until the cluster that this
@@ -105,41 +106,63 @@ func renderTakeover(t *takeover.Takeover) string {
 	for i, step := range t.Plan {
 		text += fmt.Sprintf("%d. %s\n", i+1, step)
 	}
-	return text + fmt.Sprintf("writers %s\nto undo the takeover: %s\n", t.Writers, t.Back)
+	return text + fmt.Sprintf("writers %s\n%sto undo the takeover: %s\n", t.Writers, renderNotices(t.Notices), t.Back)
 }
 
-// runTemporaryAgent runs an agent in this process until that agent has started mysqld and mysqld
-// has caught up. It then stops the agent and leaves mysqld running.
-func runTemporaryAgent(ctx context.Context, cfg config.Config, prog *progress) error {
+func renderNotices(notices []string) string {
+	if len(notices) == 0 {
+		return ""
+	}
+	return "the application will notice:\n- " + strings.Join(notices, "\n- ") + "\n"
+}
+
+// temporaryAgent is an agent in this process, which runs until mysqld serves. It implements [takeover.Agent].
+type temporaryAgent struct {
+	cfg   *config.Config
+	begin string
+
+	stop  context.CancelFunc // nil until it has started
+	ended chan struct{}
+	err   error // set before ended is closed
+}
+
+func (t *temporaryAgent) Start(ctx context.Context) error {
+	if local.Ping(ctx, t.cfg) == nil { // the operator has started the agent after an interruption
+		return nil
+	}
+	cfg := *t.cfg
+	cfg.Follow, cfg.Found = t.begin == takeover.BeginFollow, t.begin != takeover.BeginJoin
 	log, flush := newLogger(logOf(cfg), cfg.Log)
-	defer flush()
 	a, err := agent.New(cfg, log, version)
 	if err != nil {
+		flush()
 		return err
 	}
-	run, stop := context.WithCancel(ctx)
-	defer stop()
-	ended := make(chan error, 1)
-	go func() { ended <- a.Run(run) }()
-	for tick := time.NewTicker(500 * time.Millisecond); ; {
-		select {
-		case err := <-ended:
-			return cmp.Or(err, ctx.Err())
-		case <-tick.C:
-		}
-		doing, healthy := takeover.Progress(run, &cfg)
-		prog.update(doing)
-		if healthy {
-			stop()
-			if err := <-ended; err != nil && !errors.Is(err, context.Canceled) {
-				return err
-			}
-			return nil
-		}
-		if ctx.Err() != nil {
-			return coded.Timeout("ha takeover: %s", doing).WithHint("start the agent to continue the takeover. `ha status` shows what the agent is waiting for")
-		}
+	ctx, t.stop = context.WithCancel(ctx)
+	t.ended = make(chan struct{})
+	go func() {
+		defer close(t.ended)
+		defer flush()
+		t.err = cmp.Or(a.Run(ctx), ctx.Err())
+	}()
+	return nil
+}
+
+func (t *temporaryAgent) Failure(context.Context) error {
+	select {
+	case <-t.ended:
+		return t.err
+	default:
+		return nil
 	}
+}
+
+func (t *temporaryAgent) Stop(context.Context) error {
+	if t.stop != nil {
+		t.stop()
+		<-t.ended
+	}
+	return nil
 }
 
 // logOf opens the temporary agent's log file.

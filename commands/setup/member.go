@@ -28,10 +28,18 @@ const (
 	// joinTimeout limits the wait for admission. stallTimeout limits the later wait while the node's activity stays the same.
 	joinTimeout  = 2 * time.Minute
 	stallTimeout = 10 * time.Minute
+
+	// downTimeout is how long mysqld may keep failing to start. The agent tries earlier options meanwhile.
+	downTimeout     = time.Minute
+	maxFailedCopies = 3
 )
 
 func fetchStatus(ctx context.Context, secret string, agents []string) (api.Status, error) {
 	return locate.Ask[api.Status](ctx, locate.Cluster{Secret: secret, Addrs: agents}, api.PathStatus, askTimeout)
+}
+
+func fetchRebuilds(ctx context.Context, secret string, agents []string) (api.Rebuilds, error) {
+	return locate.Ask[api.Rebuilds](ctx, locate.Cluster{Secret: secret, Addrs: agents}, api.PathRebuild, askTimeout)
 }
 
 // member reports whether this host's agent has been in a cluster.
@@ -84,10 +92,23 @@ func unreachable(at string, cause error) error {
 // awaitMember waits until the node does its work in the cluster.
 func (n *node) awaitMember(ctx context.Context) (string, error) {
 	last, since := "", time.Now()
+	var copies failedCopies
+	var downSince time.Time
 	for wait.Sleep(ctx, pollInterval) {
 		st, _ := n.status(ctx, n.cfg.Secret, []string{n.cfg.Advertise}) // empty while the agent starts
 		self := n.in(&st)
 		doing := activity(self)
+		if self != nil && doing != "" {
+			if err := n.watchCopies(ctx, self.Name, &copies); err != nil {
+				return "", err
+			}
+		}
+		if err := n.watchStarts(&st, self, &downSince); err != nil {
+			return "", err
+		}
+		if doing == "" && !n.started(ctx, agentUnit, stepDownUnit) { // the second starts only once the agent is ready
+			doing = "the units are starting"
+		}
 		state, _ := n.systemctl(ctx, "is-active", agentUnit)
 		switch {
 		case state == "failed":
@@ -106,6 +127,48 @@ func (n *node) awaitMember(ctx context.Context) (string, error) {
 		}
 	}
 	return "", ctx.Err()
+}
+
+// watchStarts shows why this node's mysqld does not start, and returns an error once that has lasted for downTimeout.
+func (n *node) watchStarts(st *api.Status, self *api.NodeStatus, since *time.Time) error {
+	if self == nil || self.Mysqld == raftfsm.MysqldRunning {
+		*since = time.Time{}
+		return nil
+	}
+	i := slices.IndexFunc(st.Issues, func(i api.Issue) bool { return i.Node == self.Name && i.Code == coded.CodeMysqldDown })
+	switch {
+	case i < 0 || self.Mysqld != raftfsm.MysqldDown:
+	case since.IsZero():
+		*since = time.Now()
+		n.note(st.Issues[i].Text)
+	case time.Since(*since) > downTimeout:
+		return coded.Failed("%s", st.Issues[i].Text).WithHint("%s. The agent keeps trying; run the command again to wait for it.", st.Issues[i].Next)
+	}
+	return nil
+}
+
+// failedCopies counts the failed attempts to copy the data to this node.
+type failedCopies struct {
+	count int
+	last  api.RebuildStatus
+}
+
+// watchCopies shows each failed copy, and returns an error after maxFailedCopies.
+func (n *node) watchCopies(ctx context.Context, name string, failed *failedCopies) error {
+	all, _ := n.rebuilds(ctx, n.cfg.Secret, []string{n.cfg.Advertise}) // the next poll asks again
+	for _, r := range all.Rebuilds {
+		if r.Name != name || !r.Done || r.OK || r == failed.last {
+			continue
+		}
+		failed.count++
+		failed.last = r
+		if failed.count == maxFailedCopies {
+			return coded.Failed("the data could not be copied from %s: %s", r.Donor, r.Err).
+				WithHint("Remove that cause. The agent keeps trying; run the command again to wait for it.")
+		}
+		n.note("the copy from " + r.Donor + " has failed, and is tried again: " + r.Err)
+	}
+	return nil
 }
 
 // activity says what a node is still waiting for, or returns "" if it is ready.
@@ -128,7 +191,11 @@ func (n *node) summary(self *api.NodeStatus, members int) string {
 	if members >= 3 {
 		return text + "next: ha status\n"
 	}
-	return text + fmt.Sprintf("Automatic failover needs three hosts. Run this on each of the others, with --witness if it has no server:\n"+
+	text += fmt.Sprintf("Automatic failover needs three hosts. Run this on each of the others, with --witness if it has no server:\n"+
 		"    ha setup --join %s\nIt asks for the secret, which is in %s here. Keep a copy of it away from the cluster.\n",
 		short(self.Address), cmp.Or(n.cfg.SecretPath, configFile))
+	if n.ShowSecret && members == 1 {
+		text += "    " + n.cfg.Secret + "\n"
+	}
+	return text
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ha/commands/takeover"
 	"ha/internal/api"
 	"ha/internal/api/local"
 	"ha/internal/coded"
@@ -30,6 +31,7 @@ type node struct {
 	// generated is the existing configuration without defaults, if it is exactly what setup writes.
 	generated *config.Config
 	agentRuns bool
+	adopts    bool // the plan takes a server over, and starts the agent in doing so
 }
 
 func (h *Host) planNode(ctx context.Context, r Request) (*Plan, error) {
@@ -49,6 +51,9 @@ func (h *Host) planNode(ctx context.Context, r Request) (*Plan, error) {
 		if err := n.planServer(ctx, p, found); err != nil || p.Refusal != nil {
 			return p, err
 		}
+	}
+	if n.adopts {
+		return p, nil
 	}
 	if len(p.Steps) > 0 || !h.started(ctx, agentUnit, stepDownUnit) {
 		p.add("enable and start "+agentUnit+" and "+stepDownUnit, n.start)
@@ -108,14 +113,14 @@ func (n *node) planServer(ctx context.Context, p *Plan, found []api.Finding) err
 	cluster, _ := host.ClusterOfData(dir)
 	unmanaged := blocking(found, coded.CodeMysqldRunning) != nil
 	switch {
+	case takeover.Unfinished(ctx, &n.cfg) && !restore:
+		return n.planAdoption(ctx, p, contents)
 	case contents == "", restore && n.restoreInterrupted(), !unmanaged && (n.member() || n.restored()):
 	case restore:
 		return coded.Refused(coded.CodeNotEmpty, "%s holds %s, which a restore never replaces", dir, contents).
 			WithHint("Use another host, or stop the server and run: %s", n.place().MoveAwayCommand())
 	case cluster == "" || unmanaged:
-		p.Refusal = coded.Refused(coded.CodeNotEmpty, "%s holds %s, so the server is left as it is", dir, contents).
-			WithHint("With this configuration and the server running, `ha takeover` keeps the data; try it with --dry-run (docs/start/migrate.md). Then run `ha setup` again.")
-		return nil
+		return n.planAdoption(ctx, p, contents)
 	case len(n.cfg.Join) == 0 || len(n.Join) > 0 && cluster != n.cluster.Cluster:
 		return coded.Refused(coded.CodeOtherCluster, "%s holds the data of cluster %s", dir, cluster).
 			WithHint("Give --join a host of that cluster, or move the data away: %s", n.place().MoveAwayCommand())

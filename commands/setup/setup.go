@@ -2,8 +2,8 @@
 // Start at [Host.Plan].
 //
 // A plan is the difference between the host and the request, so an interrupted setup continues when it is run again.
-// Each step is on disk before the next begins, and the agent is enabled last. Servers with data are left to package
-// takeover.
+// Each step is on disk before the next begins, and the agent is enabled last. A single server with data is adopted
+// through package takeover, and any other is left to `ha takeover`.
 package setup
 
 import (
@@ -32,6 +32,11 @@ type Request struct {
 	Listen          string
 	Witness, Router bool
 	Restore         *Restore
+	// Login and Discard are the flags of `ha takeover`, for a server with data.
+	Login   string
+	Discard []string
+	// ShowSecret lets the summary of a new cluster contain its secret.
+	ShowSecret bool
 	// SecretFile holds the cluster's secret, or a router's credential. Without it, Ask is called if one is needed.
 	SecretFile string
 	Ask        func(what string) (string, error)
@@ -43,12 +48,14 @@ type Host struct {
 	systemctl func(ctx context.Context, args ...string) (string, error)
 	check     func(ctx context.Context, c config.Config, fix bool) []api.Finding
 	status    func(ctx context.Context, secret string, agents []string) (api.Status, error)
-	progress  func(string)
+	rebuilds  func(ctx context.Context, secret string, agents []string) (api.Rebuilds, error)
+	// progress receives the current activity, and note what must stay visible.
+	progress, note func(string)
 }
 
-// ThisHost returns this machine. progress receives the current activity.
-func ThisHost(progress func(string)) *Host {
-	return &Host{root: "/", systemctl: systemctl, check: checkHost, status: fetchStatus, progress: progress}
+// ThisHost returns this machine. progress receives the current activity, and note what must stay visible.
+func ThisHost(progress, note func(string)) *Host {
+	return &Host{root: "/", systemctl: systemctl, check: checkHost, status: fetchStatus, rebuilds: fetchRebuilds, progress: progress, note: note}
 }
 
 func (h *Host) path(name string) string { return filepath.Join(h.root, name) }
@@ -58,18 +65,37 @@ type Plan struct {
 	Steps []Step
 	// Refusal says why the host is not set up even after the steps, if that is so.
 	Refusal error
+	// Notices lists what changes for the application of an adopted server.
+	Notices []string
+	// Restarts means that the steps restart a server with data. They are run only after [Plan.Consent].
+	Restarts bool
 
-	finish func(context.Context) (string, error)
+	consented bool
+	finish    func(context.Context) (string, error)
 }
 
 // Step is one change.
 type Step struct {
 	Text string
 	do   func(context.Context) error
+	// restarts marks the steps that need consent.
+	restarts bool
+}
+
+// Consent allows the restart of a server with data.
+func (p *Plan) Consent() { p.consented = true }
+
+// Outcome returns why the host is not set up after the steps, or nil.
+func (p *Plan) Outcome() error {
+	if p.Restarts && !p.consented {
+		return coded.Refused(coded.CodeNotEmpty, "the server holds data, and is left as it is until you agree to its restart").
+			WithHint("Run `ha setup --yes` (docs/start/one-server.md). `ha takeover` restarts it without enabling the agent.")
+	}
+	return p.Refusal
 }
 
 func (p *Plan) add(text string, do func(context.Context) error) {
-	p.Steps = append(p.Steps, Step{text, do})
+	p.Steps = append(p.Steps, Step{Text: text, do: do})
 }
 
 // Plan checks the request and the host, and changes nothing.
@@ -96,12 +122,15 @@ func (h *Host) Plan(ctx context.Context, r Request) (*Plan, error) {
 // Run executes the plan, waits until the host works, and returns what to tell the operator.
 func (p *Plan) Run(ctx context.Context) (string, error) {
 	for _, s := range p.Steps {
+		if s.restarts && !p.consented {
+			break
+		}
 		if err := s.do(ctx); err != nil {
 			return "", err
 		}
 	}
-	if p.Refusal != nil {
-		return "", p.Refusal
+	if err := p.Outcome(); err != nil {
+		return "", err
 	}
 	return p.finish(ctx)
 }

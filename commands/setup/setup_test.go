@@ -42,8 +42,9 @@ func newTree(t *testing.T, l layout) *tree {
 	t.Cleanup(func() { _ = os.RemoveAll(root) })
 	must(t, os.Chmod(root, 0o755))
 	h := &tree{t: t, units: map[string]unit{}}
-	h.Host = &Host{root: root, systemctl: h.control, progress: func(string) {},
-		check: func(context.Context, config.Config, bool) []api.Finding { return nil },
+	h.Host = &Host{root: root, systemctl: h.control, progress: func(string) {}, note: func(string) {},
+		rebuilds: func(context.Context, string, []string) (api.Rebuilds, error) { return api.Rebuilds{}, nil },
+		check:    func(context.Context, config.Config, bool) []api.Finding { return nil },
 		status: func(_ context.Context, secret string, _ []string) (api.Status, error) {
 			if secret != testSecret {
 				return api.Status{}, wire.ErrWrongSecret

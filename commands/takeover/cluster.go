@@ -8,12 +8,18 @@ import (
 	"strings"
 	"time"
 
+	"ha/agent/cluster/rpc"
 	"ha/internal/api"
+	"ha/internal/api/local"
 	"ha/internal/api/locate"
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/config/host"
 	"ha/internal/statefile"
 	"ha/internal/wait"
+	"ha/internal/wire"
+	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
 )
 
 // clusterPoll is how often a takeover checks whether the cluster that this host will join answers.
@@ -72,4 +78,71 @@ func (t *Takeover) AwaitCluster(ctx context.Context) error {
 	}
 	return coded.Timeout("no cluster answers at %s", strings.Join(t.cfg.Join, ", ")).
 		WithHint("nothing has changed: start the agents at those addresses, and check the join list and the secret in this host's configuration")
+}
+
+// pingAll pings the agents at addrs, except this host's own, and returns the replies that arrive.
+func pingAll(ctx context.Context, c *config.Config, addrs []string) (answers []api.Ping, err error) {
+	own := *c
+	if err := own.ReadSecret(); err != nil {
+		return nil, coded.Failed("check whether the cluster is running: %w", err)
+	}
+	id, err := wire.NewIdentity(wire.DeriveKeys(own.Secret), "client")
+	if err != nil {
+		return nil, coded.Failed("check whether the cluster is running: %w", err)
+	}
+	client := wire.HTTPClient(id)
+	defer client.CloseIdleConnections()
+	for _, addr := range addrs {
+		if addr == c.Advertise {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
+		p, err := rpc.Call[api.Ping](ctx, client, addr, api.PathPing, nil)
+		cancel()
+		if err == nil {
+			answers = append(answers, p)
+		}
+	}
+	return answers, nil
+}
+
+// refuseUnrelated refuses to join a cluster with a server that has data, but none of the cluster's transactions.
+func (t *Takeover) refuseUnrelated(ctx context.Context, st mysqlctl.Status) error {
+	schemas := host.UserSchemas(t.cfg.MySQL.DataDir)
+	hasNoGTIDsYet := t.before.Source != nil && (t.before.RepairGTIDs || st.Executed.IsEmpty())
+	if len(t.cfg.Join) == 0 || t.lacksCluster || len(schemas) == 0 || hasNoGTIDsYet {
+		return nil
+	}
+	cluster, err := askCluster[api.Status](ctx, t.cfg, api.PathStatus)
+	if err != nil {
+		return err
+	}
+	if isRelated(st.Executed, &cluster) {
+		return nil
+	}
+	return coded.Refused(coded.CodeOtherCluster, "this server holds other data (%s): it has none of the cluster's transactions", strings.Join(schemas, ", ")).
+		WithHint("nothing has changed: use another host, or move these data away. To make them a cluster of their own, leave out join")
+}
+
+// askCluster asks the cluster that this host will join.
+func askCluster[T any](ctx context.Context, c *config.Config, path string) (answer T, err error) {
+	own := *c
+	if err := own.ReadSecret(); err != nil {
+		return answer, err
+	}
+	if answer, err = locate.Ask[T](ctx, locate.Cluster{Secret: own.Secret, Addrs: own.Join}, path, api.SettingsTimeout); err != nil {
+		return answer, coded.Refused(coded.CodeNotReady, "cannot compare this server with the cluster: %w", err).WithHint("nothing has changed: see `ha status`")
+	}
+	return answer, nil
+}
+
+// isRelated reports whether a server shares a transaction with the cluster, or with a source from which that has had none yet.
+func isRelated(executed gtid.Set, cluster *api.Status) bool {
+	var all gtid.Set
+	for _, n := range cluster.Nodes {
+		if set, err := gtid.Parse(n.GTIDExecuted); err == nil {
+			all = all.Union(set)
+		}
+	}
+	return all.IsEmpty() || !all.Intersect(executed).IsEmpty()
 }

@@ -41,9 +41,9 @@ func (t *Takeover) repairStep() string {
 	return step
 }
 
-// RepairGTIDs carries out the repair that the plan includes, after mysqld has stopped. It uses a temporary mysqld
+// repairGTIDs carries out the repair that the plan includes, after mysqld has stopped. It uses a temporary mysqld
 // with the agent's options, because the old one may have had no binary log.
-func (t *Takeover) RepairGTIDs(ctx context.Context) error {
+func (t *Takeover) repairGTIDs(ctx context.Context) error {
 	if !t.before.RepairGTIDs {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (t *Takeover) RepairGTIDs(ctx context.Context) error {
 		err = s.Replica.RepairGTIDs(ctx, source)
 	}
 	if err = errors.Join(err, temporary.Stop(s, !s.Process.Alive())); err != nil {
-		return coded.Failed("record the replica's GTIDs: %w", err).WithHint("mysqld is stopped: see %s, and run `ha takeover` again", run.LogFile)
+		return coded.Failed("record the replica's GTIDs (see %s): %w", run.LogFile, err)
 	}
 	t.before.RepairGTIDs = false
 	return t.before.write(t.cfg)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ha/internal/coded"
+	"ha/internal/config"
 	"ha/internal/config/host"
 	"ha/mysqlctl"
 )
@@ -64,7 +65,9 @@ func (t *Takeover) keptSteps() []string {
 		kept = append(kept, "bind_address="+t.inherited.BindAddress)
 	}
 	for _, i := range t.inherited.Options {
-		kept = append(kept, strings.TrimPrefix(strings.TrimPrefix(i.Option, "--"), "loose-"))
+		if _, shared := t.inherited.Shared[config.OptionPrefix+i.Name()]; !shared {
+			kept = append(kept, strings.TrimPrefix(strings.TrimPrefix(i.Option, "--"), "loose-"))
+		}
 	}
 	if len(kept) == 0 {
 		return t.inherited.Changes

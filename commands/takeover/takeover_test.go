@@ -55,6 +55,7 @@ func TestInterrupted(t *testing.T) {
 		{"no takeover", nil, false},
 		{"no agent yet", map[string]string{statefile.BeforeTakeover.Name: record}, true},
 		{"the agent has run", map[string]string{statefile.BeforeTakeover.Name: record, locate.PeersFile: ""}, false},
+		{"mysqld has not served yet", map[string]string{statefile.BeforeTakeover.Name: `{"begin": "follow", "unfinished": true}`, locate.PeersFile: ""}, true},
 		{"no start mode", map[string]string{statefile.BeforeTakeover.Name: "{}"}, false},
 	} {
 		cfg := &config.Config{DataDir: t.TempDir()}

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 
+	"ha/commands/takeover"
 	"ha/internal/coded"
 	"ha/internal/doctor"
 )
@@ -33,11 +34,11 @@ type server struct{ unit, user, program, dataDir string }
 
 func readService(ctx context.Context, name string) service {
 	s := service{
-		name:         property(ctx, name, "Id"), // an alias cannot be enabled
-		user:         property(ctx, name, "User"),
-		execStart:    property(ctx, name, "ExecStart"),
-		active:       property(ctx, name, "ActiveState") == "active",
-		protectsHome: property(ctx, name, "ProtectHome") == "yes",
+		name:         takeover.Property(ctx, name, "Id"), // an alias cannot be enabled
+		user:         takeover.Property(ctx, name, "User"),
+		execStart:    takeover.Property(ctx, name, "ExecStart"),
+		active:       takeover.Property(ctx, name, "ActiveState") == "active",
+		protectsHome: takeover.Property(ctx, name, "ProtectHome") == "yes",
 	}
 	_, err := os.Lstat(frozenFile)
 	s.frozen = err == nil && s.name == "mysql.service"

@@ -39,7 +39,7 @@ func (u *Uninstall) steps() []step {
 	files := step{"ha's state files are deleted, and its configuration is renamed to " + u.path + retiredSuffix, u.removeFiles}
 	switch {
 	case u.cfg.Witness:
-		return []step{leave, {"the agent is disabled", disableAgent}, files}
+		return []step{leave, {"the agent is disabled", takeover.DisableAgent}, files}
 	case u.isPrimary():
 		return []step{units, {"mysqld restarts as the primary: writes fail until it is back", u.restart},
 			{"ha's tables and accounts are dropped, also on the replicas", u.dropAccounts}, files}
@@ -114,7 +114,7 @@ func (u *Uninstall) switchUnits(ctx context.Context) error {
 	if err := datadir.ResetReadOnly(u.cfg.MySQL.DataDir); err != nil {
 		return err
 	}
-	return disableAgent(ctx)
+	return takeover.DisableAgent(ctx)
 }
 
 func (u *Uninstall) restart(ctx context.Context) error {

@@ -2,35 +2,21 @@ package uninstall
 
 import (
 	"context"
-	"errors"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
-	"syscall"
 
 	"ha/commands/takeover"
 	"ha/internal/coded"
 )
 
-const (
-	agentUnit    = "ha.service"
-	stepDownUnit = "ha-step-down.service"
-)
+const agentUnit = takeover.AgentUnit
 
 var defaultsFileArg = regexp.MustCompile(`--defaults-file=(\S+)`)
-
-// property returns a property of a unit, or "" if systemd does not tell.
-func property(ctx context.Context, unit, name string) string {
-	out, _ := exec.CommandContext(ctx, "systemctl", "show", "--value", "-p", name, unit).Output()
-	return strings.TrimSpace(string(out))
-}
 
 // findUnit finds the server's own service and the my.cnf that it reads.
 func (u *Uninstall) findUnit(ctx context.Context) (err error) {
 	for _, name := range []string{takeover.FormerUnit(&u.cfg), "mariadb.service", "mysql.service", "mysqld.service"} {
-		if name == "" || property(ctx, name, "LoadState") != "loaded" {
+		if name == "" || takeover.Property(ctx, name, "LoadState") != "loaded" {
 			continue
 		}
 		s := readService(ctx, name)
@@ -48,26 +34,6 @@ func (u *Uninstall) findUnit(ctx context.Context) (err error) {
 	}
 	return coded.Refused(coded.CodeNotReady, "this host has no service that could run mysqld").
 		WithHint("install or unmask mysql.service, mysqld.service or mariadb.service, and try again")
-}
-
-// disableAgent stops ha's units and keeps them from starting at boot. mysqld keeps running.
-func disableAgent(ctx context.Context) error {
-	if property(ctx, stepDownUnit, "LoadState") == "loaded" {
-		if err := disableStepDown(ctx); err != nil {
-			return err
-		}
-	}
-	defer syscall.Sync()
-	return takeover.Systemctl(ctx, "disable", "--now", agentUnit)
-}
-
-// disableStepDown stops the unit without its ExecStop, which would otherwise act on mysqld at the next shutdown.
-func disableStepDown(ctx context.Context) error {
-	const dropIn = "/run/systemd/system/" + stepDownUnit + ".d/uninstall.conf"
-	if err := errors.Join(os.MkdirAll(filepath.Dir(dropIn), 0o755), os.WriteFile(dropIn, []byte("[Unit]\nRefuseManualStop=no\n[Service]\nExecStop=\n"), 0o644)); err != nil {
-		return err
-	}
-	return errors.Join(takeover.Systemctl(ctx, "disable", "--now", stepDownUnit), os.Remove(dropIn)) // disable reloads the units
 }
 
 // startServer starts the server's own unit.
