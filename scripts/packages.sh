@@ -82,7 +82,7 @@ cp --parents deploy/packages/dpkg.cfg "$files/"
 cp deploy/packages/ha.toml.example "$files/"
 
 # Files that only the .deb and the .rpm contain, or that differ there.
-cp -r "$files/man" deploy/packages/{mysqld.conf,postinstall.sh,preremove.sh,postremove.sh} "$packaged/"
+cp -r "$files/man" deploy/packages/{mysqld.conf,generator.sh,needrestart.conf,postinstall.sh,preremove.sh,postremove.sh} "$packaged/"
 gzip -9n "$packaged"/man/*
 for unit in deploy/systemd/*.service; do
 	sed -e 's|/usr/local/bin/ha|/usr/bin/ha|' -e '/^# The agent beside/s| Install:||' -e '/^#   \(cp\|systemctl\) /d' "$unit" >"$packaged/${unit##*/}"

@@ -22,6 +22,8 @@ contents:
   - { src: packaged/mysqld.conf, dst: /usr/lib/systemd/system/mysqld.service.d/ha.conf }
   - { src: packaged/mysqld.conf, dst: /usr/lib/systemd/system/mariadb.service.d/ha.conf }
   - { src: packaged/mysqld.conf, dst: /usr/lib/systemd/system/mariadb.socket.d/ha.conf }
+  - { src: packaged/generator.sh, dst: /usr/lib/systemd/system-generators/ha-generator, file_info: { mode: 0755 } }
+  - { src: packaged/needrestart.conf, dst: /etc/needrestart/conf.d/ha.conf, packager: deb }
   - { src: files/deploy/packages/dpkg.cfg, dst: /etc/dpkg/dpkg.cfg.d/ha, packager: deb }
   - { src: files/ha.toml.example, dst: /etc/ha/ha.toml.example, type: config|noreplace }
   - { dst: /etc/ha, type: dir, file_info: { mode: 0755 } }
