@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"syscall"
 
 	"ha/commands/sandbox"
@@ -84,12 +86,18 @@ type blockedReplica struct {
 }
 
 func (c *cluster) blockApplier(ctx context.Context, node string) (*blockedReplica, error) {
-	pids := c.PIDs(node, sandbox.KillMysqld)
-	if len(pids) != 1 {
-		return nil, fmt.Errorf("%s runs %d servers", node, len(pids))
+	r := &blockedReplica{server: c.servers[node], pattern: c.NodeDir(node) + "/data/relay-bin.[0-9]*"}
+	var pidFile string // the node may also run the temporary server of a backup
+	if err := r.server.QueryRowContext(ctx, "SELECT @@pid_file").Scan(&pidFile); err != nil {
+		return nil, err
 	}
-	r := &blockedReplica{server: c.servers[node], pid: pids[0], pattern: c.NodeDir(node) + "/data/relay-bin.[0-9]*"}
-	var err error
+	text, err := os.ReadFile(pidFile)
+	if err != nil {
+		return nil, err
+	}
+	if r.pid, err = strconv.Atoi(strings.TrimSpace(string(text))); err != nil {
+		return nil, err
+	}
 	if r.sizes, err = fileSizes(r.pattern); err != nil {
 		return nil, err
 	}
