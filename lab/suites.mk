@@ -148,6 +148,12 @@ first-week: deps-tests build ## play a DBA's first week, upgrade from the last r
 		go test ./lab/uninstall -count=1 -v -timeout 1h -args -root $${root%-mysql}/root || status=1; \
 	done; exit $$status
 
+confined: deps-tests ## adopt, join, rebuild, back up and restore in a guest that enforces AppArmor, step its clock and pause it (root; downloads 800 MB); option: FLAVOR
+	@status=0; for flavor in $(or $(FLAVOR),mariadb mysql); do \
+		root=$(deps_dir)/confined-$$flavor; \
+		scripts/deps.sh confined $$flavor && go test ./lab/packages -count=1 -v -timeout 1h -run '^TestConfined' -args -confined -server-root $${root%-mysql}/root || status=1; \
+	done; exit $$status
+
 ansible: deps ## follow the Ansible guide over SSH, under load (root; downloads 400 MB); option: FLAVOR=mysql
 	@scripts/deps.sh ansible $(or $(FLAVOR),mariadb)
 	go test ./lab/packages -count=1 -v -timeout 1h -run '^TestAnsible$$' -args -ansible -server-root $(deps_dir)/ansible$(if $(filter mysql,$(FLAVOR)),,-mariadb)/root

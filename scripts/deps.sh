@@ -17,6 +17,7 @@
 #                         with mariadb-server, for the installation test (needs root)
 #   deps.sh systemd [mariadb]  the same with systemd, for the test of the first week (needs root)
 #   deps.sh ansible [mariadb]  the same with systemd, sshd and Ansible (needs root)
+#   deps.sh confined [mariadb]  Debian unstable with systemd, AppArmor and user-mode Linux (needs root)
 #   deps.sh packages      a root directory with systemd and no server, for the test of the packages (needs root)
 #   deps.sh container     Podman, Docker Compose, and the parts of the container test's images (needs root)
 #   deps.sh kubernetes    Kubernetes, containerd, Helm, SeaweedFS, and the parts of the images (needs root)
@@ -812,11 +813,15 @@ if [[ ${1:-} == bench-writes || ${1:-} == bench-router || ${1:-} == clients ]]; 
 	exit 0
 fi
 
-if [[ ${1:-} == debian || ${1:-} == systemd || ${1:-} == ansible ]]; then
+if [[ ${1:-} == debian || ${1:-} == systemd || ${1:-} == ansible || ${1:-} == confined ]]; then
 	exec 9>"$deps/.lock"
 	flock 9
 	system=("$deps/$1" sid mysql-server)
 	[[ ${2:-} != mariadb ]] || system=("$deps/$1-mariadb" bookworm mariadb-server mariadb-backup)
+	if [[ $1 == confined ]]; then
+		system[1]=sid # MariaDB has had an AppArmor profile since 11.8.6
+		system+=(apparmor user-mode-linux openssh-server openssh-client dbus e2fsprogs logrotate)
+	fi
 	[[ $1 != ansible ]] || system+=(openssh-server sudo python3-apt ansible-core)
 	[[ $1 == debian ]] || system+=(systemd-sysv procps iproute2 curl --no-install-recommends)
 	get_debian "${system[@]}"

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 )
 
@@ -105,16 +106,17 @@ func (h *Host) Stored(path string) string { return filepath.Join(h.files, path) 
 
 // Login returns a command that runs bash as root on a booted host, in a clean environment.
 func (h *Host) Login(ctx context.Context, env ...string) *exec.Cmd {
-	argv := append([]string{"/usr/bin/env", "-i", "HOME=" + h.home, "USER=root", "PATH=" + searchPath}, env...)
-	return h.Command(ctx, append(argv, "/bin/bash")...)
+	return h.Command(ctx, h.bash(env...)...)
+}
+
+func (h *Host) bash(env ...string) []string {
+	return slices.Concat([]string{"/usr/bin/env", "-i", "HOME=" + h.home, "USER=root", "PATH=" + searchPath}, env, []string{"/bin/bash"})
 }
 
 // Shell returns a command that runs a script in a [Host.Login] shell.
 func (h *Host) Shell(ctx context.Context, script string) *exec.Cmd {
 	// As an argument, the script would make the shell itself match its `pkill -f`.
-	cmd := h.Login(ctx, "TERM=dumb", "script="+script)
-	cmd.Args = append(cmd.Args, "-c", `export -n script; eval "$script"`)
-	return cmd
+	return h.Command(ctx, append(h.bash("TERM=dumb", "script="+script), "-c", `export -n script; eval "$script"`)...)
 }
 
 // WriteFile writes a file on a booted host, and creates its directory.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -37,7 +38,8 @@ type Host struct {
 	init    *os.Process
 	exited  chan struct{}
 
-	files, home string // set by Boot
+	files, home string   // set by Boot
+	relay       []string // see Through
 }
 
 // Start adds a host whose first process is init. If deathSignal is not 0, init receives it when this process exits.
@@ -97,9 +99,24 @@ func (h *Host) Path(path string) string { return fmt.Sprintf("/proc/%d/root%s", 
 
 // Command returns a command that runs a program on the host.
 func (h *Host) Command(ctx context.Context, argv ...string) *exec.Cmd {
+	if h.relay != nil {
+		var line []string
+		for _, arg := range argv {
+			line = append(line, "'"+strings.ReplaceAll(arg, "'", `'\''`)+"'")
+		}
+		argv = append(slices.Clip(h.relay), strings.Join(line, " "))
+	}
 	cmd := exec.CommandContext(ctx, "nsenter", append([]string{"-t", strconv.Itoa(h.PID()), "-a", "-r", "-w", "--"}, argv...)...)
 	cmd.WaitDelay = time.Second
 	return cmd
+}
+
+// Through returns the machine at addr, such as a guest of this host, whose commands are run by relay on this host. Like
+// ssh, that gets them as one argument for a shell. Stopping that machine stops this host.
+func (h *Host) Through(addr string, relay ...string) *Host {
+	other := *h
+	other.Endpoint, other.relay = &Endpoint{h.Namespace, h.Name, addr}, relay
+	return &other
 }
 
 // The kinds of processes.

@@ -32,6 +32,7 @@ func TestServerUpgrade(t *testing.T) {
 		_, pids[h] = h.pids()
 		h.Exec(repackServer)
 		h.Exec(upgradeServer + " && test ! -L /etc/mysql/FROZEN && " + login)
+		h.says("refuse", "! systemctl stop mysql")
 		data[h] = h.Exec(dataFile)
 		if _, now := h.pids(); now != pids[h] {
 			t.Errorf("%s: the package restarted mysqld", h.Name)

@@ -50,13 +50,64 @@ func TestSetupWithData(t *testing.T) {
 	h := newSite(t).add("db1", 1)
 	h.Exec(installPackage + "; mysql -e 'CREATE DATABASE shop; CREATE TABLE shop.t (id INT PRIMARY KEY); INSERT INTO shop.t VALUES (42)'")
 	_, before := h.pids()
-	h.says("ha takeover", "ha setup; test $? = 3")
+	h.says("ha setup --yes", "echo yes | ha setup; test $? = 3")
 	h.says("second cluster", "! ha setup --join 10.0.0.1:1 && ! ha takeover && rm /etc/ha/ha.toml.join")
 	if agent, mysqld := h.pids(); agent != "0" || mysqld != before {
 		t.Fatalf("agent %s, mysqld %s instead of %s", agent, mysqld, before)
 	}
 	h.says("db1 is set up: primary", "ha takeover && ha setup")
 	h.says("42", "mysql -Ne 'SELECT id FROM shop.t'")
+}
+
+// awaitThenKill runs a command, and kills it as soon as a file exists.
+func awaitThenKill(command, file string) string {
+	return command + " & timeout 100 sh -c 'until [ -e " + file + " ]; do sleep 0.02; done' && kill -9 $!"
+}
+
+// Each run is killed at a later step than the one before, and the host loses power.
+func TestSetupAdoptionInterrupted(t *testing.T) {
+	for _, command := range []string{"ha setup --yes", "ha takeover"} {
+		t.Run(command, func(t *testing.T) {
+			s := newSite(t)
+			h := s.add("db1", 1)
+			h.Exec(installPackage + "; " + createOrders + "; ha setup; test $? = 3")
+			h.Exec(awaitThenKill(command, "/var/lib/mysql.check/ibdata1"))
+			h = s.interruptAfter(h, "disable", command)
+			if command == "ha takeover" {
+				h.Exec(awaitThenKill(command, "/var/lib/ha/raft.db"))
+				h.Exec(awaitThenKill(command, "/run/mysqld/mysqld.sock"))
+				h.says("done", command)
+			} else {
+				h = s.interruptAfter(h, "enable", command)
+			}
+			h.says("db1 is set up: primary", "ha setup")
+			h.says("31", "mysql -Ne 'INSERT INTO shop.orders VALUES (2, 1); "+sumOfOrders+"'")
+			h.says("nothing to change", "test ! -e /var/lib/mysql.check && ha setup")
+		})
+	}
+}
+
+func TestSetupGoesBackAfterAFailure(t *testing.T) {
+	const dropIn = "/etc/systemd/system/ha.service.d/broken.conf"
+	h := newSite(t).add("db1", 1)
+	h.Exec(installPackage + "; " + createOrders)
+	h.Exec("mysql -e 'SET GLOBAL wait_timeout = 99, GLOBAL read_only = ON'")
+	h.Write(dropIn, "[Service]\nReadOnlyPaths=/var/lib/mysql\n")
+	h.says("mysqld runs as before", "! ha setup --yes")
+	h.says("closed", `mysql -Ne "SELECT IF(@@read_only IN ('1', 'ON'), 'closed', 'open'); SET GLOBAL read_only = OFF"`)
+	h.says("31", "systemctl is-enabled mysql && ! systemctl is-enabled ha && mysql -Ne 'INSERT INTO shop.orders VALUES (2, 1); "+sumOfOrders+"'")
+	h.says("db1 is set up: primary", "rm "+dropIn+" && ha setup --yes")
+	h.says("31", "mysql -Ne '"+sumOfOrders+"'")
+	h.says("99", "mysql -Ne 'SELECT @@global.wait_timeout'")
+
+	_, before := h.pids()
+	for _, verb := range []string{"stop", "restart", "start"} {
+		h.says("refuse", "! systemctl "+verb+" mysql")
+	}
+	h.says("ha mysqld stop", "! systemctl status mysql")
+	if _, now := h.pids(); now != before {
+		t.Errorf("mysqld was %s, and is %s", before, now)
+	}
 }
 
 func TestSetupMovesRouter(t *testing.T) {

@@ -34,7 +34,10 @@ type week struct {
 	services *hosts.Endpoint // the bucket and the webhook
 	count    int
 	edited   map[string]*host
-	notified atomic.Int64
+	// provision is what each host has before the operator begins, and variables what the first server's application sees.
+	provision []string
+	variables string
+	notified  atomic.Int64
 
 	secret, key, credentials, token string
 	store                           []string // replaces the manual's bucket
@@ -48,7 +51,7 @@ func TestFirstWeek(t *testing.T) {
 		name string
 		do   func()
 	}{
-		{"install three nodes", w.install}, {"import a dump", w.importDump}, {"router", w.router},
+		{"one server to three", w.install}, {"import a dump", w.importDump}, {"router", w.router},
 		{"page, metrics, notifications", w.monitor}, {"backups to S3", w.backups}, {"undo an UPDATE and a DROP", w.undo},
 		{"change an option everywhere", w.changeOption}, {"replace a lost host", w.replaceHost}, {"change an IP address", w.changeAddress},
 		{"restore after losing everything", w.restore}, {"uninstall", w.uninstall},
@@ -95,7 +98,7 @@ func (w *week) bring(h *host, path, text string) {
 }
 
 func (w *week) newHost(name string, number int, changes ...string) *host {
-	h := w.add(name, number, changes...)
+	h := w.add(name, number, slices.Concat(w.provision, changes)...)
 	w.typed(h, installPage, "apt install ./ha_*.deb", "")
 	return h
 }
@@ -126,12 +129,28 @@ func throughRouter(sql string) string {
 	return "MYSQL_PWD=password mysql -h 127.0.0.1 -P 6446 -u app -Ne '" + sql + "'"
 }
 
+// install goes from one server with data to three, while the application writes.
 func (w *week) install() {
+	const page, adoptionBudget = "start/one-server.md", 6
+	w.provision = []string{rootLogin}
 	first := w.newHost("db1", 1)
-	w.typed(first, installPage, "ha setup", "")
-	w.db, w.secret = []*host{first}, w.typed(first, installPage, "cat /etc/ha/secret", "")
+	first.liveIn()
+	w.variables = first.Exec("mysql -Ne '" + applicationVariables + "'")
+	first.Exec(startApplication)
+	out := w.typed(first, page, "ha setup", "yes", "ha setup", "script -qec 'ha setup' /dev/null") // at a terminal
+	w.db, w.secret = []*host{first}, strings.TrimSpace(regexp.MustCompile(`(?m)^ +[\w-]{40,}\r?$`).FindString(out))
 	w.join(2, 3)
 	first.healthy()
+	if w.count > adoptionBudget {
+		w.Errorf("three nodes took %d commands", w.count)
+	}
+	first.Exec("systemctl stop application")
+	if pauses := first.Exec("uniq /run/application | grep -c failed"); pauses != "1" {
+		w.Errorf("the application's writes paused %s times", pauses)
+	}
+	w.everywhere("1", "SELECT COUNT(*) >= "+first.Exec("grep -c written /run/application")+" FROM Crm.Visits")
+	first.Exec(asApplication + "'CREATE TRIGGER later BEFORE INSERT ON Visits FOR EACH ROW SET NEW.at = NOW()'")
+	w.everywhere(w.variables, applicationVariables)
 	w.typed(first, installPage, "ha status", "")
 }
 
@@ -149,7 +168,7 @@ func (w *week) importDump() {
 
 func (w *week) router() {
 	const page, setup = "guides/router.md", "ha setup --join 10.0.0.1 --router"
-	w.app = w.newHost("app", 100, noServer)
+	w.app = w.newHost("app", 100, noServer, "rm root/.my.cnf")
 	w.app.says("never gets the cluster's secret", "! "+setup+" <<<"+w.secret)
 	w.typed(w.app, page, setup, w.typed(w.db[0], page, "ha router credential", ""))
 	w.app.says("nothing to change", setup)
@@ -179,7 +198,7 @@ const exampleStore = "s3=my-bucket/mysql endpoint=https://s3.eu-central-1.amazon
 
 func (w *week) backups() {
 	const page = "guides/backup.md"
-	h, bucket, port := w.db[0], s3test.Start(w.T, "127.0.61.1"), w.listen(w.services)
+	h, bucket, port := w.db[0], s3test.Start(w.T, fmt.Sprint("127.0.61.", 1+os.Getpid()%250)), w.listen(w.services)
 	go forward(port, strings.TrimPrefix(bucket.Endpoint, "http://"))
 	credentials, err := os.ReadFile(bucket.CredentialsFile)
 	must(w.T, err)
@@ -229,6 +248,8 @@ func (w *week) checkCluster() {
 	w.db[0].healthy()
 	w.everywhere("30", sumOfOrders)
 	w.everywhere("500", "SELECT @@max_connections")
+	w.everywhere(w.variables, applicationVariables)
+	w.everywhere("1", "SELECT COUNT(*) > 0 FROM Crm.Visits")
 	w.checkMonitoring()
 	w.app.shows("30", throughRouter(sumOfOrders))
 }
@@ -289,6 +310,7 @@ func (w *week) uninstall() {
 	}
 	primary.Exec("mysql -e 'INSERT INTO shop.orders VALUES (3, 12)'")
 	w.everywhere("42", sumOfOrders)
+	w.everywhere(w.variables, applicationVariables)
 	w.everywhere("500", "SELECT @@max_connections")
 	for _, h := range replicas {
 		h.shows("1", "mysql -Ne 'SELECT @@read_only + 0'")
