@@ -16,7 +16,7 @@ func TestDrift(t *testing.T) {
 		{"max_connections", "1", "2", true, ""},
 		{"sql_mode", "", "A,B", false, "n1, run `ha config set mysql.options.sql_mode='\"\"'`; to use those of n2, run `ha config set mysql.options.sql_mode=A,B`"},
 		{"time_zone", "+01:00", "SYSTEM", false, "mysql.options.default_time_zone=+01:00`"},
-		{"tx_isolation", "a", "b", false, "set transaction_isolation=a in every"},
+		{"tx_isolation", "a", "b", false, "`ha config set mysql.options.transaction_isolation=a`"},
 		{"tls_version", "a", "b", false, "set tls_version=a in every host's my.cnf"},
 		{Scheduler, "ON", "OFF", true, "`ha config set mysql.options.event_scheduler=ON`"},
 		{Scheduler, "OFF", "ON", true, "the primary n1 does not"},

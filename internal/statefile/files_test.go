@@ -27,6 +27,7 @@ var directWrites = map[string]int{
 	"agent/localdb/server.go":        1,
 	"agent/secrets/secrets.go":       1,
 	"backup/archive/cut.go":          3,
+	"internal/apparmor/apparmor.go":  1,
 	"internal/doctor/host.go":        1,
 	"mysqlctl/binlog/compress.go":    1,
 	"mysqlctl/binlog/replay.go":      2,
