@@ -43,7 +43,7 @@ type Takeover struct {
 	dropsLog  bool   // the repair of the GTIDs deletes binary logs
 
 	login string // the file of --login
-	// begun means that the old server may have been stopped, and signalled that its process has been told to.
+	// begun means that the old server may have been stopped, and signalled that its process has received SIGTERM.
 	begun, signalled bool
 	// sourceVariables are the global variables of the replica's source, if that has answered.
 	sourceVariables  map[string]string

@@ -104,16 +104,31 @@ func (b before) undo(ctx context.Context, c *config.Config, login string, dryRun
 		return "", coded.Failed("%s has not started mysqld", b.Unit).
 			WithHint("run `systemctl disable ha`, which may block it, and try again; see also: systemctl status %s", b.Unit)
 	}
-	if len(unset) > 0 && h.LogInWith(login) == nil {
-		if s, err := mysqlctl.Inspect(ctx, h.Mysqld); err == nil {
-			defer s.Connections.Close()
-			failed, err := s.SetInherited(ctx, in)
-			if note = notSetAgain(failed); err != nil {
-				note += "\nreconnect the clients, which may have connected before the variables were set again: " + err.Error()
-			}
-		}
+	if len(unset) > 0 {
+		unset, err = setAgain(ctx, h, login, in, unset)
+	}
+	note = notSetAgain(unset)
+	if b.ReadOnly != "" && slices.ContainsFunc(unset, func(v string) bool { return strings.Contains(v, b.ReadOnly) }) {
+		return "", coded.Failed("mysqld runs under the systemd unit %s, but accepts writes, which it did not before%s", b.Unit, note).
+			WithHint("run SET GLOBAL %s=ON now, and add that option to my.cnf", b.ReadOnly)
+	}
+	if err != nil {
+		note += "\nreconnect the clients, which may have connected before the variables were set again: " + err.Error()
 	}
 	return "mysqld runs as before, under the systemd unit " + b.Unit + note, nil
+}
+
+// setAgain sets the variables that the old server had from SET GLOBAL, and returns those that are still unset.
+func setAgain(ctx context.Context, h *doctor.Host, login string, in mysqlctl.Inheritance, unset []string) ([]string, error) {
+	if err := h.LogInWith(login); err != nil {
+		return unset, err
+	}
+	s, err := mysqlctl.Inspect(ctx, h.Mysqld)
+	if err != nil {
+		return unset, err
+	}
+	defer s.Connections.Close()
+	return s.SetInherited(ctx, in)
 }
 
 func notSetAgain(variables []string) string {
@@ -148,7 +163,7 @@ func (t *Takeover) rollBack(ctx context.Context, agent Agent, failure error, pro
 		next, err = t.before.undo(ctx, t.cfg, t.login, false)
 	}
 	if err != nil {
-		return cause.WithHint("the old server was NOT started again: %v. Correct the cause and run the command again, or: ha takeover --back", err)
+		return cause.WithHint("the old server does NOT run as before: %v. Correct the cause and run the command again, or: ha takeover --back", err)
 	}
 	if err := t.forgetCluster(); err != nil {
 		next += "; " + err.Error()
