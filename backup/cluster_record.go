@@ -46,6 +46,8 @@ type ClusterRecord struct {
 	Archived gtid.Set `json:"archived,omitzero"`
 	// Ended, if set, says that the cluster went on without this store.
 	Ended string `json:"ended,omitempty"`
+	// HostZone, in a manifest, describes the time zone of the donor's host, if its server has time_zone=SYSTEM.
+	HostZone string `json:"host_zone,omitempty"`
 }
 
 // RecordOf describes a cluster as it is now.

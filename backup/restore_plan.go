@@ -138,7 +138,11 @@ func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error
 		return out, 0, err
 	}
 	_, size, err := r.logsNeeded(ctx)
-	if err == nil && !r.Member && !r.temporary() {
+	startsCluster := !r.Member && !r.temporary()
+	if err == nil && startsCluster {
+		err = r.checkZone(ctx, out.Manifest, time.Local)
+	}
+	if err == nil && startsCluster {
 		err = r.checkOriginal(ctx)
 	}
 	if err != nil {

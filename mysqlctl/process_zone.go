@@ -17,8 +17,20 @@ import (
 // ZoneOption is the option that sets the server's time zone.
 const ZoneOption = "default_time_zone"
 
+// SystemZone is its default: the zone of the host.
+const SystemZone = "SYSTEM"
+
 // withoutZone ends the command line of such a server.
-const withoutZone = "--default-time-zone=SYSTEM"
+const withoutZone = "--default-time-zone=" + SystemZone
+
+// NamesZone reports whether a value of [ZoneOption] is independent of the host.
+func NamesZone(value string) bool { return value != "" && !strings.EqualFold(value, SystemZone) }
+
+// HasZoneOption reports whether a server's options are known to name a time zone.
+func HasZoneOption(ctx context.Context, c Config) bool {
+	options, err := configured(ctx, c)
+	return err == nil && NamesZone(options.Text(ZoneOption))
+}
 
 // LacksZone reports whether a start has failed because the data lack the named time zone.
 func LacksZone(failure error) bool {
@@ -41,7 +53,7 @@ func (s *Server) CompleteZone(ctx context.Context) error {
 	if err != nil || !wanted.Has(ZoneOption) || wanted[ZoneOption] == option.Option(withoutZone) {
 		return err
 	}
-	if now, err := s.Monitor.ReadVariable(ctx, "time_zone"); err != nil || now != "SYSTEM" {
+	if now, err := s.Monitor.ReadVariable(ctx, "time_zone"); err != nil || now != SystemZone {
 		return err
 	}
 	return s.setOption(ctx, ZoneOption, wanted.Text(ZoneOption))

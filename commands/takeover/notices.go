@@ -155,7 +155,7 @@ func notices(running map[string]string, begin string) (all []string) {
 	add(isOff(running["log_bin"]) || running["sync_binlog"] != "1" || running["innodb_flush_log_at_trx_commit"] != "1",
 		"each commit waits for two syncs of the disk, so group many small writes into transactions")
 	zone := running["system_time_zone"]
-	add(running["time_zone"] == "SYSTEM" && zone != "UTC", "the server has the time zone of its host ("+zone+"), so NOW() would change on a host "+
+	add(running["time_zone"] == mysqlctl.SystemZone && zone != "UTC", "the server has the time zone of its host ("+zone+"), so NOW() would change on a host "+
 		"with another: give that zone to new hosts and those of restores, or set "+config.OptionPrefix+mysqlctl.ZoneOption)
 	add(begin == BeginFound, "once a replica has joined, commits also wait for it, and the primary can move: "+
 		"clients then need a router or a virtual IP, and an account that is not bound to localhost")
