@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -22,7 +23,9 @@ import (
 	"ha/agent/endpoint"
 	"ha/agent/localdb"
 	"ha/agent/membership/recovery"
+	"ha/agent/node/lease"
 	"ha/agent/restart/shutdown"
+	"ha/agent/unattended"
 	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/config/host"
@@ -55,6 +58,7 @@ type Agent struct {
 	// Run sets the following fields before it starts any component.
 	notifyInit func(state string)
 	identity   *wire.Identity
+	run        *unattended.Run
 	early      earlyComponents
 
 	// serving holds the parts of the agent that exist only in a cluster member. It is nil until the node has joined.
@@ -79,10 +83,10 @@ func New(cfg config.Config, log *slog.Logger, version string) (*Agent, error) {
 // raftStopTimeout limits the shutdown of Raft.
 const raftStopTimeout = 3 * time.Second
 
-// Run runs the agent. It returns nil when ctx ends, and an error with an exit code if the agent cannot
+// Run runs the agent. It returns nil when its context ends, and an error with an exit code if the agent cannot
 // continue. It leaves mysqld running.
-func (a *Agent) Run(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
+func (a *Agent) Run(requested context.Context) error {
+	ctx, cancel := context.WithCancel(requested)
 	var undo []func()
 	defer func() {
 		cancel()
@@ -107,7 +111,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	undo = append(undo, func() { _ = server.Close() })
+	undo = append(undo, func() { _ = server.Close() }, a.beginRun(requested))
 	a.buildEarly(vip, server)
 	if err := a.early.members.CheckNotCopy(ctx); err != nil {
 		return err
@@ -123,7 +127,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	group, gctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return server.Serve(a.routes()) })
 	for _, c := range a.early.all {
-		group.Go(func() error { return c.Run(gctx) })
+		group.Go(func() error { return a.env.Expendable.Of(c).Run(gctx, c.Run) })
 	}
 	group.Go(func() error {
 		if err := a.early.members.Join(gctx, fresh, group.Go); err != nil {
@@ -148,6 +152,23 @@ func (a *Agent) Run(ctx context.Context) error {
 		return err
 	}
 	return nil
+}
+
+// beginRun finds out whether the agent keeps crashing. The result records a clean stop, if ctx has asked for one.
+func (a *Agent) beginRun(ctx context.Context) (end func()) {
+	var err error
+	if a.run, err = unattended.Begin(a.cfg.RuntimeDir, a.env.ID, cmp.Or[lease.Clock](a.sys.clock, lease.SystemClock{})); err != nil {
+		a.env.Log.Warn("cannot record the agent's start, so repeated crashes would go unnoticed", "err", err)
+	}
+	a.env.KeepsCrashing = a.run.KeepsCrashing
+	if a.run.KeepsCrashing() {
+		a.env.Log.Warn("the agent has crashed repeatedly, so mysqld acknowledges commits until it stays up")
+	}
+	return func() {
+		if ctx.Err() != nil {
+			_ = a.run.End() // otherwise the next run counts one crash too many
+		}
+	}
 }
 
 // listen opens the agent's port, and creates the HTTP clients that call other agents.

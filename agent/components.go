@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"slices"
 
 	"ha/agent/backups"
@@ -31,6 +32,7 @@ import (
 	"ha/internal/api/routing"
 	"ha/internal/wire"
 	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
 
@@ -74,7 +76,7 @@ func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 		conn, e.members, e.recovery, e.secrets, e.settings, e.monitor, e.comparer,
 		cutover.New(env, conn),
 		departure.New(env),
-		notify.NewService(env, conn),
+		a.expendable("notifications", notify.NewService(env, conn)),
 		e.restart,
 		transfer.NewMemoryDonor(env),
 		localdb.NewDoctor(env, e.members.Status),
@@ -100,7 +102,10 @@ func (a *Agent) build(c *node.Config, s raftfsm.State, db database) []component.
 	}
 	clock := clocks.New(env, a.sys.clock)
 	stored := backups.New(env, db.admin, e.secrets.Valid, a.conn.Coordinator.Snapshot, clock.ForAge)
-	c.AwaitArchived = stored.AwaitArchived
+	a.expendable("backups and the archive", stored)
+	c.AwaitArchived = func(ctx context.Context, set gtid.Set) {
+		env.Expendable.Of(stored).Call(func() { stored.AwaitArchived(ctx, set) })
+	}
 	addresses := endpoint.NewAddresses(env)
 	if addresses != nil {
 		c.Lead, c.Leave = addresses.Lead, addresses.Leave
@@ -112,7 +117,7 @@ func (a *Agent) build(c *node.Config, s raftfsm.State, db database) []component.
 	return configured(
 		clock,
 		stored,
-		binlogs.NewPurger(env, logs, stored.Holders, clock.ForAge),
+		a.expendable("purging binary logs", binlogs.NewPurger(env, logs, stored.Holders, clock.ForAge)),
 		binlogs.NewSearch(env, logs),
 		binlogs.NewCopy(env, logs),
 		db.certs,
@@ -130,6 +135,11 @@ func (a *Agent) build(c *node.Config, s raftfsm.State, db database) []component.
 		optional(copies),
 		integrity.NewService(e.comparer, db.admin, e.members.Announce),
 	)
+}
+
+// expendable marks a component that safety does not need.
+func (a *Agent) expendable(name string, c component.Component) component.Component {
+	return a.env.Expendable.AddComponent(name, a.env.Log, c)
 }
 
 // configured drops the nil entries, which stand for features that are turned off.

@@ -19,6 +19,7 @@ import (
 	"ha/agent/node"
 	"ha/agent/node/mysqld"
 	"ha/agent/restart/pending"
+	"ha/agent/unattended"
 	"ha/internal/coded"
 	"ha/internal/wire"
 	"ha/mysqlctl"
@@ -78,7 +79,7 @@ func (a *Agent) serve(ctx context.Context) error {
 
 	group, ctx := errgroup.WithContext(ctx)
 	for _, c := range late {
-		group.Go(func() error { return c.Run(ctx) })
+		group.Go(func() error { return a.env.Expendable.Of(c).Run(ctx, c.Run) })
 	}
 	group.Go(func() error { return n.Run(ctx) })
 	return group.Wait()
@@ -87,8 +88,11 @@ func (a *Agent) serve(ctx context.Context) error {
 // connect makes the node call every component that implements one of the optional interfaces. Components learn of
 // role changes, and their problems are reported, in the order in which they are listed.
 func (a *Agent) connect(c *node.Config, all []component.Component) {
-	for _, w := range only[component.MysqldWorker](all) {
-		c.Background = append(c.Background, w.RunWithMysqld)
+	expendable := &a.env.Expendable
+	for _, each := range all {
+		if w, ok := each.(component.MysqldWorker); ok {
+			c.Background = append(c.Background, func(ctx context.Context) error { return expendable.Of(each).Run(ctx, w.RunWithMysqld) })
+		}
 	}
 	listeners := only[component.RoleListener](all)
 	c.Opened = func(epoch uint64, until time.Duration) {
@@ -101,14 +105,16 @@ func (a *Agent) connect(c *node.Config, all []component.Component) {
 			l.Demoted(succession)
 		}
 	}
-	reporters := only[component.Reporter](all)
 	c.FillReport = func(r *raftfsm.Report) {
 		r.LastIndex, r.Container, r.Pod = a.conn.Raft.LastIndex(), a.container.Enabled, a.container.Pod
+		r.Problems = append(r.Problems, expendable.Problems()...)
 		for _, each := range all {
-			r.Problems = append(r.Problems, each.Problems()...)
+			expendable.Of(each).Call(func() { r.Problems = append(r.Problems, each.Problems()...) })
 		}
-		for _, each := range reporters {
-			each.FillReport(r)
+		for _, each := range all {
+			if reporter, ok := each.(component.Reporter); ok {
+				expendable.Of(each).Call(func() { reporter.FillReport(r) })
+			}
 		}
 	}
 }
@@ -141,6 +147,11 @@ func (a *Agent) nodeConfig() node.Config {
 			return raftfsm.MayRelaxOrder(&s, order, sourceUUID)
 		},
 		PrimaryReport: a.conn.PrimaryReport,
+		AwaitsLease: func() bool {
+			s := a.conn.State()
+			stillPrimary := s.Primary == env.ID && s.Phase == raftfsm.PhaseSettled
+			return stillPrimary && a.run.KeepsCrashing() && a.run.Uptime() < s.Policy.Lease
+		},
 		OnlyMember: func() bool {
 			servers := a.conn.Raft.Servers()
 			return len(servers) == 1 && servers[0].ID == string(env.ID)
@@ -166,6 +177,9 @@ func (a *Agent) openDatabase(c *node.Config, password string) (db database, err 
 		db.certs = certs.New(a.env, nil)
 		db.acks, c.WitnessLog, err = acks.OpenWitness(a.env, db.certs.WitnessTLS)
 		return db, err
+	}
+	if err := unattended.SaveLogin(a.cfg.RuntimeDir, a.env.ID, password); err != nil {
+		a.env.Log.Warn("cannot save the agent's login, so mysqld could not take over acknowledging after a crash", "err", err)
 	}
 	run := a.env.MysqldConfig(password)
 	run.Shared = a.early.settings.NextOptions

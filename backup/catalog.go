@@ -227,8 +227,7 @@ func DescribeOthers(all []Stored, own history.Line) string {
 	for _, b := range all {
 		switch {
 		case b.State != xtra.BackupWhole || own.Current().Owns(b.Cluster):
-		case b.History().Owns(own.Current().Cluster):
-			return "the cluster " + b.Cluster + " was restored to replace this one, and has backups in " + LocationOf(b.Where) + ": make sure that only one of the two runs"
+		case b.History().Owns(own.Current().Cluster): // see Rivals
 		case !slices.Contains(others, b.Cluster):
 			others, where = append(others, b.Cluster), LocationOf(b.Where)
 		}

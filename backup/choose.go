@@ -14,6 +14,7 @@ import (
 
 	"ha/internal/api"
 	"ha/internal/coded"
+	"ha/internal/contain"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )
@@ -76,10 +77,10 @@ func survey(ctx context.Context, client *http.Client, addrs []string) (s raftfsm
 	selves := make([]api.Self, len(addrs))
 	var wg sync.WaitGroup
 	for i, addr := range addrs {
-		wg.Go(func() {
+		wg.Go(contain.Func(ctx, func() {
 			one := api.Client{HTTP: client, Addrs: []string{addr}}
 			_, _ = one.Get(ctx, api.PathSelf, &selves[i]) // a node that sends no report is not chosen
-		})
+		}))
 	}
 	wg.Wait()
 	var checkpoints []raftfsm.Checkpoint // use each node's own copy of its checkpoint: another node's copy may be newer than the report

@@ -7,6 +7,7 @@ import (
 
 	"ha/internal/api"
 	"ha/internal/api/stream"
+	"ha/internal/contain"
 	"ha/xtra"
 )
 
@@ -17,15 +18,16 @@ func runPhase(ctx context.Context, s *xtra.Sender, phase string, run func(ctx co
 	defer cancel()
 	now := make(chan api.BackupProgress, 1)
 	done := make(chan error, 1)
-	go func() {
-		done <- run(ctx, func(bytes, total int64) {
+	work := contain.Err(ctx, func() error {
+		return run(ctx, func(bytes, total int64) {
 			select {
 			case <-now:
 			default:
 			}
 			now <- api.BackupProgress{Phase: phase, Done: bytes, Total: total}
 		})
-	}()
+	})
+	go func() { done <- work() }()
 	at := api.BackupProgress{Phase: phase}
 	tick := time.NewTicker(stream.Beat)
 	defer tick.Stop()

@@ -21,6 +21,7 @@ import (
 	"ha/backup/pack"
 	"ha/internal/api"
 	"ha/internal/coded"
+	"ha/internal/contain"
 	"ha/internal/crypt"
 	"ha/internal/wait"
 	"ha/xtra"
@@ -240,7 +241,7 @@ func (t *transfer) transferParts(ctx context.Context, plan api.SnapshotPlan) err
 	defer wait.Every(max(time.Second, time.Duration(plan.Parts)*time.Millisecond), func() { _ = t.save(ctx) })() // a missed checkpoint only costs time
 	g, running := errgroup.WithContext(ctx)
 	for range pack.Workers {
-		g.Go(func() error {
+		g.Go(contain.Err(ctx, func() error {
 			buf := bytes.NewBuffer(make([]byte, 0, pack.MaxPart))
 			for n := range todo {
 				if err := t.transferPart(running, n, names[n], buf); err != nil {
@@ -249,7 +250,7 @@ func (t *transfer) transferParts(ctx context.Context, plan api.SnapshotPlan) err
 				stored(1)
 			}
 			return nil
-		})
+		}))
 	}
 	return g.Wait()
 }

@@ -15,6 +15,7 @@ import (
 	"ha/backup/pack"
 	"ha/internal/api"
 	"ha/internal/api/stream"
+	"ha/internal/contain"
 	"ha/xtra"
 )
 
@@ -70,7 +71,12 @@ func (d *Donor) newSnapshot(m xtra.Manifest, req api.SnapshotRequest) (*snapshot
 	s.hurry = hurry
 	s.released, s.release = context.WithCancel(gently)
 	d.snapshot.Store(s)
-	go d.keep(gently, s)
+	keep := contain.Err(gently, func() error { d.keep(gently, s); return nil })
+	go func() {
+		if err := keep(); err != nil {
+			d.Log.Error("this node takes no further backup until its agent is restarted", "err", err)
+		}
+	}()
 	return s, nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/api/stream"
 	"ha/internal/coded"
+	"ha/internal/contain"
 	"ha/internal/wait"
 	"ha/xtra"
 )
@@ -89,7 +90,7 @@ func (s *remoteSnapshot) hold(ctx context.Context) (stop func(), err error) {
 		cancel()
 		return nil, err
 	}
-	go func() {
+	go contain.Func(ctx, func() {
 		for ; ctx.Err() == nil; wait.Sleep(ctx, time.Second) {
 			if in == nil {
 				in, _ = stream.Open(ctx, s.client, s.Addr, api.PathSnapshotHold, api.SnapshotRef{ID: s.ID}) // the transfer reports errors
@@ -100,7 +101,7 @@ func (s *remoteSnapshot) hold(ctx context.Context) (stop func(), err error) {
 				in = nil
 			}
 		}
-	}()
+	})()
 	return cancel, nil
 }
 
@@ -114,11 +115,11 @@ func (s *remoteSnapshot) sendBase(ctx context.Context, base *pack.Member) error 
 	return base.Read(ctx, pack.BlocksName, func(r io.Reader) error {
 		body, feed := io.Pipe() // the HTTP client may use a request's body after Do has returned, but r is then no longer ours
 		fed := make(chan struct{})
-		go func() {
+		go contain.Func(ctx, func() {
 			defer close(fed)
 			_, err := io.Copy(feed, r)
 			feed.CloseWithError(err)
-		}()
+		})()
 		defer func() { _ = body.Close(); <-fed }()
 		req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+s.Addr+api.PathSnapshotBase+"?id="+s.ID, body)
 		if err != nil {

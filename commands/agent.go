@@ -14,6 +14,7 @@ import (
 
 	"ha/agent"
 	"ha/agent/restart/shutdown"
+	"ha/agent/unattended"
 	"ha/commands/takeover"
 	"ha/internal/api"
 	"ha/internal/coded"
@@ -41,6 +42,7 @@ func agentCommand() *cli.Command {
 			&cli.BoolFlag{Name: "found", Usage: "bootstrap a cluster on a mysqld that already has data"},
 			&cli.BoolFlag{Name: "follow", Usage: "bootstrap a cluster on an existing replica, and replicate from its source until the cutover"},
 			&cli.BoolFlag{Name: "check", Usage: "check this host for problems, suggest fixes and exit"},
+			&cli.BoolFlag{Name: "hand-over", Usage: "have mysqld acknowledge commits in place of an agent that has died, and exit"},
 			&cli.BoolFlag{Name: "print-config", Usage: "print the effective configuration, with flags and defaults applied, and exit"},
 			&cli.StringFlag{Name: "secret-file", Usage: "`FILE` with the cluster's secret (see ha keygen)"},
 			&cli.StringFlag{Name: "data-dir", Usage: "`DIR` for the node id and the Raft store"},
@@ -74,6 +76,9 @@ func runAgent(c *cli.Context) error {
 		d.Add(doctor.CheckHost(c.Context, &cfg, c.String("config"))...)
 		return printFindings(c, d, "no problems found: the agent can be started")
 	}
+	if c.Bool("hand-over") {
+		return handOver(c, &cfg)
+	}
 	if err := host.CheckMounts(&cfg); err != nil {
 		return err
 	}
@@ -89,9 +94,24 @@ func runAgent(c *cli.Context) error {
 	return nil // a requested shutdown is not an error
 }
 
+func handOver(c *cli.Context, cfg *config.Config) error {
+	log, flush := newLogger(raw(c.App.ErrWriter), cfg.Log)
+	defer flush()
+	done, err := unattended.HandOver(c.Context, cfg, log)
+	if err != nil {
+		return err
+	}
+	_, err = io.WriteString(c.App.Writer, done+"\n")
+	return err
+}
+
 // agentConfig loads the configuration file and applies the environment and the flags to it.
 func agentConfig(c *cli.Context) (config.Config, error) {
-	cfg, err := config.LoadWithEnvironment(c.String("config"))
+	path := c.String("config")
+	if c.Bool("hand-over") { // an operator runs it like any other command
+		path = configPath(c)
+	}
+	cfg, err := config.LoadWithEnvironment(path)
 	if err != nil {
 		return config.Config{}, err
 	}

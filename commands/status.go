@@ -2,6 +2,7 @@ package commands
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"ha/agent/unattended"
 	"ha/internal/api/locate"
 	"ha/internal/coded"
 )
@@ -46,7 +48,7 @@ func showStatus(c *cli.Context, cluster locate.Cluster) error {
 	show := func(ctx context.Context, w io.Writer) error {
 		st, err := fetchStatus(ctx, client, c.Duration("timeout"))
 		if err != nil {
-			return err
+			return withLocalServer(c, err)
 		}
 		if wantsJSON(c) {
 			err = printJSON(w, st)
@@ -69,6 +71,20 @@ func showStatus(c *cli.Context, cluster locate.Cluster) error {
 		faults = nil
 	}
 	return watch(c.Context, c.App.Writer, faults, show)
+}
+
+// withLocalServer adds what happens to commits to the error that no agent answers.
+func withLocalServer(c *cli.Context, err error) error {
+	silent, ok := errors.AsType[*coded.Error](err)
+	if !ok || silent.Code != coded.ExitUnreachable {
+		return err
+	}
+	commits := ""
+	if cfg, err := hostConfig(c); err == nil {
+		commits = unattended.Describe(c.Context, &cfg)
+	}
+	commits = cmp.Or(commits, "Without agents, commits may wait: `ha status` on the primary's host says whether they do. Then "+unattended.HangAdvice+".")
+	return silent.WithHint("%s\n%s", silent.Hint, commits)
 }
 
 // watch prints the status repeatedly until interrupted, redrawing the screen on a terminal.

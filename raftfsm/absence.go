@@ -111,19 +111,15 @@ func (d *judge) checkRemoval(m Member) Refusal {
 // checkQuorumWithout requires that a majority of the other voters answers. Otherwise Raft cannot remove m.
 func (d *judge) checkQuorumWithout(m Member) Refusal {
 	var voters []NodeID
-	up := 0
 	for _, r := range d.v.Servers {
 		if _, member := d.s.Member(r.ID); !member {
 			return Refusal{Code: coded.CodeInProgress, Text: "another node is being removed from the Raft group"}
 		}
-		if !r.Voter || r.ID == m.ID {
-			continue
-		}
-		voters = append(voters, r.ID)
-		if r.ID == d.v.Self || d.v.Node(r.ID).Live(d.s) {
-			up++
+		if r.Voter && r.ID != m.ID {
+			voters = append(voters, r.ID)
 		}
 	}
+	up := d.votesWithout(m.ID).Left
 	if 2*up > len(voters) {
 		return Refusal{}
 	}

@@ -57,17 +57,7 @@ func CanDrain(s *State, v *View) Refusal {
 
 // checkShutdown is like checkStop, but the member's vote is missing too, and a primary cannot refuse to go.
 func (d *judge) checkShutdown(m Member) Refusal {
-	margin := 0
-	for _, r := range d.v.Servers {
-		switch {
-		case !r.Voter:
-		case r.ID != m.ID && d.v.Node(r.ID).Live(d.s):
-			margin++
-		default:
-			margin--
-		}
-	}
-	if margin <= 0 {
+	if !d.votesWithout(m.ID).Majority() {
 		return needed("the cluster would lose its quorum without %s", m.Name)
 	}
 	if m.ID == d.s.Primary && !slices.ContainsFunc(d.s.DataMembers(), func(o Member) bool {

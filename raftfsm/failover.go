@@ -132,6 +132,7 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 			continue
 		}
 		ask := Order{To: m.ID, Op: OpSeal, Former: !acker, Discard: d.mayRemoveNoOps(m.ID)}
+		ask.Damaged = d.lossAllowed() && d.sealsDamaged(m.ID)
 		if m.ID == d.s.Primary && d.startedToSeal() {
 			ask.Former = false
 		}
@@ -278,6 +279,15 @@ func (d failoverPlanner) unsealedMembers(f []sealed) []NodeID {
 // accepted data loss, and the last lease that may have been granted must have expired.
 func (d failoverPlanner) lossAllowed() bool {
 	return d.s.Request != nil && d.s.Request.AllowLoss && d.v.PhaseAge >= d.s.Policy.Lease+FenceSlack
+}
+
+// levelDamagedSeal is the first level whose agents know Order.Damaged.
+const levelDamagedSeal = 5
+
+// sealsDamaged reports whether a member can be sealed only by giving up what its agent's damaged log has lost.
+func (d failoverPlanner) sealsDamaged(id NodeID) bool {
+	r := d.v.Node(id).Report
+	return HasProblem(r, coded.CodeLogLost) && r.Level >= levelDamagedSeal
 }
 
 // committedUnacked reports whether the old primary may have confirmed commits to clients that no acker has

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -163,6 +164,7 @@ func (d failoverPlanner) candidates(f []sealed, required requirement, lossy bool
 			trueFirst(d.keepsRole(a), d.keepsRole(b)),
 			trueFirst(!d.beingReplaced(a), !d.beingReplaced(b)),
 			trueFirst(!d.secondChoice(a, required), !d.secondChoice(b, required)),
+			trueFirst(!d.agentDiskFull(a), !d.agentDiskFull(b)),
 			cmp.Compare(b.a.Position().Count(), a.a.Position().Count()),
 			cmp.Compare(d.zoneRank(a, required), d.zoneRank(b, required)),
 			cmp.Compare(b.a.Executed.Count(), a.a.Executed.Count()),
@@ -195,6 +197,10 @@ func (d failoverPlanner) diskUnhealthy(x sealed) bool {
 	problem, found := diskProblem(d.v.Node(x.m.ID).Report)
 	causedByDisk := DecodeCause(d.s.Cause, d.s.Why) == CauseDisk
 	return found && (causedByDisk || problem.For >= d.hungAfter(x.m.ID))
+}
+
+func (d failoverPlanner) agentDiskFull(x sealed) bool {
+	return HasProblem(d.v.Node(x.m.ID).Report, coded.CodeRaftDisk)
 }
 
 // promotionFailed reports whether x could not be promoted in this epoch, so that another candidate should be

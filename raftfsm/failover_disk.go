@@ -90,3 +90,32 @@ func (d failoverPlanner) probedWithin(id NodeID, limit time.Duration) bool {
 	d.recheck(probeAskInterval)
 	return false
 }
+
+const (
+	// SlowSync is the sync time from which a disk can be slow, if another host's is slowSyncRatio times as fast.
+	SlowSync      = 15 * time.Millisecond
+	slowSyncRatio = 10
+	// verySlowSync is the sync time from which any disk is slow.
+	verySlowSync = 250 * time.Millisecond
+	// slowDiskAfter lets a burst pass, and lets the other hosts notice if the cause has struck them too.
+	slowDiskAfter = 15 * time.Second
+)
+
+// SlowPrimaryDisk reports whether the primary's disk delays its commits, and returns a member that could take over
+// with a much faster one, if any. That causes no failover, because the load may be what slows the disk.
+func SlowPrimaryDisk(s *State, v *View) (faster NodeID, slow bool) {
+	d, p := newJudge(s, v), v.Node(s.Primary)
+	if !d.running(p) || p.Report.DiskSlowFor < slowDiskAfter {
+		return "", false
+	}
+	limit := p.Report.DiskSync / slowSyncRatio
+	for _, m := range s.DataMembers() {
+		if m.ID == s.Primary || d.checkTarget(m.ID).Code != "" {
+			continue
+		}
+		if took := v.Node(m.ID).Report.DiskSync; took > 0 && took <= limit {
+			faster, limit = m.ID, took
+		}
+	}
+	return faster, faster != "" || p.Report.DiskSync >= verySlowSync
+}

@@ -1,4 +1,5 @@
-// This file predicts whether a failover would be stuck, why, and what it would lose.
+// This file predicts whether the failover of a failed primary will be stuck, why, and what it would lose. It calls the
+// same functions as the failover itself.
 
 package raftfsm
 
@@ -12,9 +13,6 @@ import (
 	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 )
-
-// This file predicts how a failover will end, by calling the same functions as the failover itself. The prediction
-// is shown in the status and in the plan of `ha failover`.
 
 const (
 	// StalledAfter is how long an applier may apply nothing before it counts as stalled.
@@ -44,7 +42,7 @@ func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
 		return Impasse{}, false
 	}
 	var out Impasse
-	successor := d.failover.lossySuccessor(f, wanted)
+	successor := d.failover.lossySuccessor(d.failover.withDamaged(f), wanted)
 	if successor != nil {
 		out.Successor = successor.m.ID
 	}
@@ -136,7 +134,7 @@ func (d failoverPlanner) expectedSeals() (f []sealed, failures []string, pending
 			pending = true
 			continue
 		default:
-			a = &Answer{OK: true, Running: true, ServerUUID: r.ServerUUID, Executed: r.Executed, Received: r.Received, NoOps: r.NoOps}
+			a = reportedSeal(r)
 		}
 		if d.lostData(m, a) {
 			failures = append(failures, m.Name+" has lost transactions, or its data were replaced")
@@ -145,6 +143,16 @@ func (d failoverPlanner) expectedSeals() (f []sealed, failures []string, pending
 		f = append(f, sealed{m: m, a: a})
 	}
 	return f, failures, pending
+}
+
+// withDamaged adds the members that are sealed only if data loss is accepted.
+func (d failoverPlanner) withDamaged(f []sealed) []sealed {
+	for _, m := range d.s.DataMembers() {
+		if n := d.v.Node(m.ID); d.running(n) && d.sealsDamaged(m.ID) && !slices.Contains(ids(f), m.ID) {
+			f = append(slices.Clip(f), sealed{m: m, a: reportedSeal(n.Report)})
+		}
+	}
+	return f
 }
 
 // isStarting reports whether mysqld is starting and no earlier attempt has failed.
@@ -249,41 +257,6 @@ func (d failoverPlanner) attainable(x sealed) gtid.Set {
 // are not. If wanted is empty, it returns "" unless the data of all replicas are incomplete.
 func IncompleteSuccessor(s *State, v *View, wanted NodeID) string {
 	return newDecider(s, v).failover.noFitSuccessor(wanted).Text
-}
-
-// StrandsCommits reports whether a failover could not use the commits that only this member has received: it cannot
-// be promoted, and no other member may fetch from it. why is set if no_promote is what prevents the promotion. It
-// ignores an outdated member, which is about to be rebuilt.
-func StrandsCommits(s *State, v *View, id NodeID) (why string, strands bool) {
-	d := newDecider(s, v).failover
-	switch m, _ := s.Member(id); {
-	case m.Witness || s.Outdated(id):
-	case d.grade(id, UsePromote) == unfit:
-		return "", true
-	case m.NoPromote:
-		if defect := d.relayDefect(id); defect != "" {
-			return m.Name + " has no_promote, and cannot pass commits on while " + defect, true
-		}
-	}
-	return "", false
-}
-
-// CannotSeal says why a failover could not rely on an acker although its agent responds, or returns "" if it could.
-func CannotSeal(s *State, v *View, a Acker) string {
-	r := v.Node(a.Node).Report
-	switch {
-	case r == nil:
-		return ""
-	case s.Rebuilding(a.Node):
-		return "is being rebuilt"
-	case HasProblem(r, coded.CodeKeptDown):
-		return "has its mysqld stopped"
-	case HasProblem(r, coded.CodeLogLost):
-		return "has lost the stored copy of the transactions that it acknowledged"
-	case r.Mysqld == MysqldRunning && r.ServerUUID != a.ServerUUID:
-		return "has had its data replaced since it entered the ack set"
-	}
-	return ""
 }
 
 // FailingOrder describes an order that keeps failing on a node. It is empty if there is none.

@@ -206,11 +206,3 @@ func Defect(s *State, v *View, id NodeID) Refusal {
 	}
 	return Refusal{}
 }
-
-// LastResort reports whether a member is refused a promotion, but would be promoted by a failover that has no
-// other candidate.
-func LastResort(s *State, v *View, id NodeID) bool {
-	d := newDecider(s, v)
-	refusal, g := d.defect(id, UsePromote)
-	return g == lastResort && d.fitness(id, UsePromote) == refusal
-}

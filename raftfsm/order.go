@@ -132,13 +132,15 @@ type Order struct {
 	UUID    string `json:"uuid,omitempty"`
 	// Former means that the node is not an acker of the epoch being closed (it may be a former primary), so
 	// its mysqld is not started for the seal.
-	Former      bool     `json:"former,omitempty"`
-	Gentle      bool     `json:"gentle,omitempty"`
-	EndBlockers bool     `json:"end_blockers,omitempty"`
-	Await       gtid.Set `json:"await"`
-	Truncate    bool     `json:"cut,omitempty"`
-	Keep        gtid.Set `json:"keep"`
-	Skip        gtid.Set `json:"skip,omitzero"`
+	Former      bool `json:"former,omitempty"`
+	Gentle      bool `json:"gentle,omitempty"`
+	EndBlockers bool `json:"end_blockers,omitempty"`
+	// Damaged makes OpSeal answer although the agent's log is damaged. The answer is then Incomplete.
+	Damaged  bool     `json:"damaged,omitempty"`
+	Await    gtid.Set `json:"await"`
+	Truncate bool     `json:"cut,omitempty"`
+	Keep     gtid.Set `json:"keep"`
+	Skip     gtid.Set `json:"skip,omitzero"`
 	// Within limits how long OpReady spends catching up. If it is zero, the agent chooses the limit.
 	Within time.Duration `json:"within,omitempty"`
 	// Lease identifies the rebuild that OpRebuild, OpSwap or OpEndRebuild belongs to, by its Raft index.

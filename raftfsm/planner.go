@@ -106,7 +106,7 @@ func sameOrder(a, b Order) bool {
 	return a.To == b.To && a.Op == b.Op && a.K == b.K && src(a.Source) == src(b.Source) && a.Ack == b.Ack &&
 		a.Discard == b.Discard && slices.Equal(a.Allowed, b.Allowed) && slices.Equal(a.Accounts, b.Accounts) && a.Everywhere == b.Everywhere && a.Here == b.Here && a.Again == b.Again &&
 		a.Account == b.Account && a.UUID == b.UUID && a.Former == b.Former && a.Lease == b.Lease && a.Copying == b.Copying && a.KeepOld == b.KeepOld && a.Unlogged == b.Unlogged &&
-		a.Gentle == b.Gentle && a.EndBlockers == b.EndBlockers && a.Await.Equal(b.Await) && a.Truncate == b.Truncate && a.Keep.Equal(b.Keep) && a.Skip.Equal(b.Skip)
+		a.Damaged == b.Damaged && a.Gentle == b.Gentle && a.EndBlockers == b.EndBlockers && a.Await.Equal(b.Await) && a.Truncate == b.Truncate && a.Keep.Equal(b.Keep) && a.Skip.Equal(b.Skip)
 }
 
 // okAnswer returns the answer to an order that succeeded, or nil.

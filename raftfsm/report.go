@@ -48,6 +48,11 @@ type Report struct {
 	// DiskProbeAge is how long ago the last finished probe of mysqld's disk began. It is 0 if there has been none, and
 	// before release 0.5.0.
 	DiskProbeAge time.Duration `json:"disk_probe_age,omitempty"`
+	// DiskSync is how long a sync of mysqld's disk has taken in the last seconds. It is 0 if that is not known yet, and
+	// before release 0.5.0.
+	DiskSync time.Duration `json:"disk_sync,omitempty"`
+	// DiskSlowFor is how long DiskSync has been at least SlowSync.
+	DiskSlowFor time.Duration `json:"disk_slow_for,omitempty"`
 	// ClusterOnDisk is the ID of the cluster that the server's data belong to, or "" if they belong to none.
 	ClusterOnDisk string `json:"cluster_on_disk,omitempty"`
 

@@ -49,6 +49,8 @@ type Config struct {
 	Log    agentlog.Config // New sets its OnLost, LocalUUID, Held, AwaitReceived and Pace
 	// Wanted reports whether the acks_by setting calls for the agent, instead of mysqld, to acknowledge commits.
 	Wanted func() bool
+	// KeepsCrashing, if set, reports whether the agent is likely to die soon.
+	KeepsCrashing func() bool
 	// Dismissed reports whether the recorded ack set excludes this node.
 	Dismissed func() bool
 	// Throttle returns how far this replica may fall behind before the agent delays its acknowledgements.
@@ -330,6 +332,18 @@ func (s *Server) SealReplica(ctx context.Context) (mysqlctl.Position, error) {
 	if from != nil {
 		s.awaitCatchUp(ctx)
 	}
+	return s.sealMysqld(ctx)
+}
+
+// SealDamaged is like SealReplica, but gives up the transactions that a damaged log has lost. The mark stays, so that
+// no later seal passes for a complete one.
+func (s *Server) SealDamaged(ctx context.Context) (mysqlctl.Position, error) {
+	defer s.lock.acquire()()
+	s.stop()
+	return s.sealMysqld(ctx)
+}
+
+func (s *Server) sealMysqld(ctx context.Context) (mysqlctl.Position, error) {
 	defer s.logServer.end()
 	pos, err := s.md.Replica.SealReplica(ctx)
 	if err == nil {

@@ -50,6 +50,9 @@ func (s *Server) obstacle() error {
 	if !s.wanted() {
 		return errNotWanted
 	}
+	if s.cfg.KeepsCrashing != nil && s.cfg.KeepsCrashing() {
+		return errors.New("the agent has crashed repeatedly")
+	}
 	if err := s.probe.waiting(); err != nil {
 		return err
 	}

@@ -76,7 +76,7 @@ func Attach(env *component.Env, md *mysqld.Server, usedID func() uint32, sourceT
 	}
 	cfg.Host, cfg.ServerID = "127.0.0.1", func() uint32 { return cmp.Or(usedID(), env.ServerID()) }
 	var slow Slow
-	s, err := New(Config{Mysqld: md, Log: cfg,
+	s, err := New(Config{Mysqld: md, Log: cfg, KeepsCrashing: env.KeepsCrashing,
 		Wanted: func() bool {
 			s := env.Cluster.State()
 			if s.External != nil && s.External.Receiver == env.ID {

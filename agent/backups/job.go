@@ -13,6 +13,7 @@ import (
 	"ha/backup/scheduler"
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/contain"
 	"ha/internal/history"
 	"ha/raftfsm"
 )
@@ -29,6 +30,7 @@ type job struct {
 	// compared is true once the cluster is known to continue from the mark in its store. Until then, ahead may have that mark.
 	compared atomic.Bool
 	ahead    atomic.Pointer[raftfsm.Mark]
+	rivals   backup.Rivals
 
 	// Each of these is nil if the settings do not ask for it.
 	archiver  *binlogs.Archiver
@@ -87,12 +89,12 @@ func (j *job) start(ctx context.Context) (stop func()) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
-	go func() {
+	go contain.Func(ctx, func() {
 		defer close(done)
 		if component.RunBounded(ctx, j.awaitHistory); ctx.Err() == nil {
 			component.RunAll(ctx, runs...)
 		}
-	}()
+	})()
 	return func() {
 		cancel()
 		<-done
@@ -100,6 +102,7 @@ func (j *job) start(ctx context.Context) (stop func()) {
 }
 
 func (j *job) problems() (out []raftfsm.Problem) {
+	out = append(out, j.rivals.Problems()...)
 	if j.storeErr != nil {
 		out = append(out, raftfsm.Problem{Code: coded.CodeBackupFailed, Text: j.storeErr.Error()})
 	}

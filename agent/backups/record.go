@@ -38,7 +38,19 @@ func (j *job) keepRecording(ctx context.Context) {
 				j.point.refresh()
 			}
 		}
+		j.watchRivals(ctx)
 		j.awaitNextRecord(ctx, &recorded)
+	}
+}
+
+func (j *job) watchRivals(ctx context.Context) {
+	if len(j.stores) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, backup.RecordEvery)
+	defer cancel()
+	if err := j.rivals.Watch(ctx, j.stores[len(j.stores)-1], j.line.Current()); err != nil {
+		j.Log.Debug("cannot read the records of other clusters", "err", err)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/internal/contain"
 	"ha/raftfsm"
 )
 
@@ -99,7 +100,7 @@ func (l *loop) Run(ctx context.Context) error {
 func RunAll(ctx context.Context, runs ...func(context.Context)) {
 	var wg sync.WaitGroup
 	for _, run := range runs {
-		wg.Go(func() { run(ctx) })
+		wg.Go(contain.Func(ctx, func() { run(ctx) }))
 	}
 	wg.Wait()
 }
@@ -108,10 +109,10 @@ func RunAll(ctx context.Context, runs ...func(context.Context)) {
 // it waits at most one second for the functions to return.
 func RunBounded(ctx context.Context, runs ...func(context.Context)) {
 	done := make(chan struct{})
-	go func() {
+	go contain.Func(ctx, func() {
 		defer close(done)
 		RunAll(ctx, runs...)
-	}()
+	})()
 	select {
 	case <-done:
 	case <-ctx.Done():

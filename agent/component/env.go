@@ -21,11 +21,14 @@ import (
 
 // Env holds the dependencies that all components share. Its fields do not change once components run.
 type Env struct {
-	Config  *config.Config
-	ID      raftfsm.NodeID
-	Version string
-	Log     *slog.Logger
-	Cluster Cluster
+	Expendable Expendable
+	// KeepsCrashing, if set, reports whether the agent has crashed repeatedly, and has not run for long since.
+	KeepsCrashing func() bool
+	Config        *config.Config
+	ID            raftfsm.NodeID
+	Version       string
+	Log           *slog.Logger
+	Cluster       Cluster
 	// HTTP is the client for short requests to other agents, and Streams is the client for long transfers.
 	HTTP, Streams *http.Client
 	// Names has the IP addresses of the members' host names.

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"ha/internal/config"
+	"ha/internal/contain"
 )
 
 // effective is the configuration with the cluster-wide settings.
@@ -45,7 +46,7 @@ func RunWith[T any](ctx context.Context, e *Env, part func(*config.Config) T, ru
 		used := part(c)
 		running, cancel := context.WithCancel(ctx)
 		var wg sync.WaitGroup
-		wg.Go(func() { run(running, used) })
+		wg.Go(contain.Func(ctx, func() { run(running, used) }))
 		for ctx.Err() == nil && reflect.DeepEqual(used, part(c)) {
 			select {
 			case <-changed:

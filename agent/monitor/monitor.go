@@ -21,6 +21,7 @@ import (
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/config"
+	"ha/internal/contain"
 	"ha/internal/status"
 	"ha/internal/wait"
 	"ha/internal/wire"
@@ -44,11 +45,13 @@ type Service struct {
 	webProblems   sync.Map    // maps a configuration key to the reason why its listen address cannot be served
 	open          atomic.Bool // this agent has opened mysqld for writes
 	handOvers     handOverWatch
+	pages         *contain.Part
 }
 
 // New returns the monitoring service. components lists the agent's components; each [Measurer] among them adds metrics.
 func New(env *component.Env, conn *cluster.Conn, secrets func() wire.Secrets, status func(context.Context) (api.Status, error), components func() []component.Component) *Service {
 	svc := &Service{Env: env, conn: conn, secrets: secrets, clusterStatus: status, components: components}
+	svc.pages = env.Expendable.Add("the status page and the metrics", env.Log)
 	svc.Metrics = metrics.New(svc.metricsInput)
 	return svc
 }
@@ -69,7 +72,7 @@ func (svc *Service) Run(ctx context.Context) error {
 		state := svc.Cluster.State()
 		return status.Complete(&state, st), err
 	}
-	s := web.New(web.Config{Token: svc.token(), TLS: svc.tlsConfig(), Node: svc.cachedNode(), Status: withVerdict, Log: svc.Log, Metrics: svc.Metrics.Handler(svc.Log),
+	s := web.New(web.Config{Pages: svc.pages, Token: svc.token(), TLS: svc.tlsConfig(), Node: svc.cachedNode(), Status: withVerdict, Log: svc.Log, Metrics: svc.Metrics.Handler(svc.Log),
 		Events: func() api.Events { e, _ := svc.conn.Events(svc.Cluster.State(), "", url.Values{}); return e }})
 	component.RunAll(ctx,
 		func(ctx context.Context) { svc.handOvers.run(ctx, svc.Cluster.Watch) },

@@ -67,6 +67,8 @@ type Config struct {
 	Alone func() bool
 	// OnlyMember, if set, reports whether the Raft group consists of this node, so that no other can have been promoted.
 	OnlyMember func() bool
+	// AwaitsLease, if set, is fence.Config.AwaitsLease.
+	AwaitsLease func() bool
 	// MayRelaxOrder, if set, is raftfsm.MayRelaxOrder for this node.
 	MayRelaxOrder func(order raftfsm.Token, sourceUUID string) bool
 	// PrimaryReport, if set, fetches the primary's last report, or returns nil.
@@ -195,7 +197,7 @@ func (n *Node) wire() {
 	n.fence = fence.New(fence.Config{
 		Server: fence.Server{Process: md.Process, Connections: md.Connections, Primary: md.Primary, Monitor: md.Monitor},
 		ID:     cfg.ID, Lease: n.lease, Tokens: n.tokens, Supervisor: n.sup, Clock: cfg.Clock, Log: n.log,
-		InMaintenance: n.inMaintenance, Alone: cfg.Alone, Trigger: n.Trigger,
+		InMaintenance: n.inMaintenance, Alone: cfg.Alone, AwaitsLease: cfg.AwaitsLease, Trigger: n.Trigger,
 		Opened: cfg.Opened, Closed: cfg.Closed, Lead: cfg.Lead, Leave: cfg.Leave, Reader: cfg.Reader,
 	})
 	housekeeping := make(chan struct{}, 1)

@@ -35,6 +35,8 @@ const (
 	// switchoverReadOnlyTimeout limits each attempt to make the primary read-only in a switchover: before and after
 	// the blocking sessions are killed. New writes queue meanwhile.
 	switchoverReadOnlyTimeout = 300 * time.Millisecond
+	// syncsToFinishCommits is how many syncs of the disk the commits under way may need.
+	syncsToFinishCommits = 40
 	// awaitTimeout is how long the target of a switchover may take to receive and apply the
 	// old primary's last transactions.
 	awaitTimeout = time.Second
@@ -134,10 +136,14 @@ func (e *executor) sealDelay() time.Duration { return e.obs.LastReport().Flavor.
 // killed and restarted without replication. Other replicas are not killed, because no failover waits for them.
 func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	var pos mysqlctl.Position
+	seal := e.md.Replica.SealReplica
+	if o.Damaged && e.md.AgentLog != nil {
+		seal = e.md.AgentLog.SealDamaged
+	}
 	attempt := func() (err error) {
 		limited, cancel := context.WithTimeout(ctx, e.slow.Stretch(sealTimeout)+e.sealDelay())
 		defer cancel()
-		pos, err = e.md.Replica.SealReplica(limited)
+		pos, err = seal(limited)
 		return err
 	}
 	var kill bool
@@ -159,7 +165,7 @@ func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.
 		if err := e.sup.EnsureUp(ctx); err != nil {
 			return err
 		}
-		if pos, err = e.md.Replica.SealReplica(ctx); err != nil {
+		if pos, err = seal(ctx); err != nil {
 			return err
 		}
 	}
@@ -169,6 +175,7 @@ func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.
 	}
 	answerPosition(a, pos)
 	a.OnceReceived, a.Incomplete = e.obs.OnceReceived(o.Token.Epoch, pos)
+	a.Incomplete = a.Incomplete || o.Damaged
 	if !a.OnceReceived.IsEmpty() {
 		e.log.Warn("the relay log was discarded with transactions that may have been acknowledged: the next primary must get them from another server",
 			"gtid", a.OnceReceived.Beyond(pos.All()))
@@ -233,7 +240,7 @@ func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *ra
 		return coded.Refused(coded.CodeBlocked, "this switchover has already been abandoned")
 	}
 	gen := e.fence.Armed()
-	limit := min(e.slow.Stretch(switchoverReadOnlyTimeout), readOnlyTimeout) // the lease is not renewed meanwhile
+	limit := e.switchoverLimit()
 	err := e.fenceWithin(ctx, limit)
 	blocking := ""
 	if err != nil && ctx.Err() == nil && !errors.Is(err, mysqlctl.ErrAbandoned) {
@@ -241,7 +248,7 @@ func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *ra
 		if o.EndBlockers {
 			e.log.Warn("killing the sessions that block a switchover", "sessions", blocking)
 			e.fence.DisconnectClients(ctx)
-			if err = e.fenceWithin(ctx, limit); err != nil {
+			if err = e.fenceWithin(ctx, e.switchoverLimit()); err != nil {
 				blocking = e.blockers(ctx) // new blockers, since the first ones were killed
 			}
 		}
@@ -258,11 +265,26 @@ func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *ra
 		return errors.Join(err, resumeErr)
 	}
 	e.declined = o.Token
-	return coded.Refused(coded.CodeBlocked, "mysqld did not become read-only within %s: %s", limit, cmp.Or(blocking, err.Error()))
+	why := cmp.Or(blocking, err.Error())
+	if sync := e.obs.LastReport().DiskSync; sync >= raftfsm.SlowSync {
+		why += fmt.Sprintf("; a sync of its disk takes %d ms, and `ha failover` does not wait for that", sync.Milliseconds())
+	}
+	return coded.Refused(coded.CodeBlocked, "mysqld did not become read-only within %s: %s", limit.Round(time.Millisecond), why)
+}
+
+// switchoverLimit returns how long a switchover waits for the primary to become read-only. On a slow disk, the commits
+// under way need longer to end. The lease is not renewed meanwhile, and must last until writes have resumed.
+func (e *executor) switchoverLimit() time.Duration {
+	limit := min(e.slow.Stretch(switchoverReadOnlyTimeout), readOnlyTimeout)
+	if sync := e.obs.LastReport().DiskSync; sync >= raftfsm.SlowSync {
+		_, leaseLeft := e.lease.Remaining()
+		limit = max(limit, min(syncsToFinishCommits*sync, leaseLeft-readOnlyTimeout))
+	}
+	return limit
 }
 
 func (e *executor) fenceWithin(ctx context.Context, d time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, readOnlyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, max(readOnlyTimeout, d+switchoverReadOnlyTimeout))
 	defer cancel()
 	return e.fence.StopAllWrites(ctx, d)
 }

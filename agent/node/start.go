@@ -53,6 +53,9 @@ func (n *Node) takeOverMysqld(ctx context.Context) {
 		n.fence.NotifyOpened(n.lease.Deadline())
 		n.fence.Lead(epoch)
 	case n.inMaintenance():
+	case n.fence.LeaveWritable():
+		n.fence.Arm()
+		n.log.Warn("mysqld stays writable for now without a lease, because the agent keeps crashing", "epoch", epoch)
 	default:
 		n.log.Warn("mysqld may be writable without a valid lease: fencing", "epoch", epoch)
 		n.fence.Arm()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ha/internal/api"
+	"ha/internal/contain"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )
@@ -117,10 +118,10 @@ const (
 func (n *Notifier) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	for _, src := range n.Sources {
-		wg.Go(func() { n.watch(ctx, src) })
+		wg.Go(contain.Func(ctx, func() { n.watch(ctx, src) }))
 	}
 	for _, ch := range n.Channels {
-		wg.Go(func() { n.deliver(ctx, ch) })
+		wg.Go(contain.Func(ctx, func() { n.deliver(ctx, ch) }))
 	}
 	wg.Wait()
 }

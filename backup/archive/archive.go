@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"ha/internal/coded"
+	"ha/internal/contain"
 	"ha/internal/crypt"
 	"ha/internal/history"
 	"ha/internal/wait"
@@ -166,14 +167,14 @@ func (a *Archive) Run(ctx context.Context) {
 	if a.cfg.Spool != "" {
 		_ = os.RemoveAll(a.work()) // left by a killed agent
 		defer a.shipLast(ctx)
-		wg.Go(func() { a.ship(ctx) })
+		wg.Go(contain.Func(ctx, func() { a.ship(ctx) }))
 	}
 	defer wg.Wait()
 	if a.cfg.Primary != nil {
-		wg.Go(func() { a.recordComplete(ctx) })
+		wg.Go(contain.Func(ctx, func() { a.recordComplete(ctx) }))
 	}
 	if a.cfg.Unlogged != nil {
-		wg.Go(func() { a.recordUnlogged(ctx) })
+		wg.Go(contain.Func(ctx, func() { a.recordUnlogged(ctx) }))
 	}
 	for pause := minPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
 		began := time.Now()

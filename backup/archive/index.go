@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"ha/internal/contain"
 	"ha/internal/history"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
@@ -128,10 +129,10 @@ func (r *Indexer) heads(ctx context.Context, logs Logs, names []string) ([]Log, 
 			out[i] = l
 			continue
 		}
-		g.Go(func() (err error) {
+		g.Go(contain.Err(ctx, func() (err error) {
 			out[i], err = readLog(ctx, logs, name)
 			return out[i].noteDamage(err)
-		})
+		}))
 	}
 	if err := g.Wait(); err != nil {
 		return nil, err

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/internal/contain"
 	"ha/internal/wait"
 	"ha/mysqlctl/gtid"
 	"ha/xtra"
@@ -64,15 +65,15 @@ func (a *Archive) ship(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	shipped := make(chan struct{}, 1)
-	wg.Go(func() {
+	wg.Go(contain.Func(ctx, func() {
 		for wait.For(ctx, tidyEvery) == nil {
 			if err := a.tidy(ctx, time.Now()); err != nil && ctx.Err() == nil {
 				a.cfg.Log.Warn("cannot merge the pieces of the archive", "err", err)
 			}
 		}
-	})
+	}))
 	if a.cfg.Bucket != nil {
-		wg.Go(func() { a.keepUploading(ctx, shipped) })
+		wg.Go(contain.Func(ctx, func() { a.keepUploading(ctx, shipped) }))
 	}
 	var last Status
 	var lastAt time.Time

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"golang.org/x/sync/errgroup"
+
+	"ha/internal/contain"
 )
 
 // InParallel calls do for all items, Workers at a time, and stops at the first error.
@@ -12,7 +14,7 @@ func InParallel[T any](ctx context.Context, items []T, do func(context.Context, 
 	g.SetLimit(Workers)
 	for _, item := range items {
 		if running.Err() == nil {
-			g.Go(func() error { return do(running, item) })
+			g.Go(contain.Err(ctx, func() error { return do(running, item) }))
 		}
 	}
 	if err := g.Wait(); err != nil {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/internal/contain"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )
@@ -102,7 +103,7 @@ func (svc *Service) withLock(ctx context.Context, run func(context.Context) erro
 	defer lose(nil)
 	renewing, stop := context.WithCancel(held)
 	var renewal sync.WaitGroup
-	renewal.Go(func() { svc.renewLock(renewing, lose) })
+	renewal.Go(contain.Func(ctx, func() { svc.renewLock(renewing, lose) }))
 	err := run(held)
 	if lost := context.Cause(held); err != nil && lost != nil && ctx.Err() == nil {
 		err = lost

@@ -15,6 +15,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/config/host"
+	"ha/internal/contain"
 	"ha/internal/schedule"
 	"ha/raftfsm"
 	"ha/xtra"
@@ -100,11 +101,11 @@ func lastRepair(repairs []raftfsm.Repair) time.Time {
 // Run takes backups when they are due. Once ctx is done it returns within stopTimeout, even if the backup directory hangs.
 func (svc *Service) Run(ctx context.Context) {
 	done := make(chan struct{})
-	go func() {
+	go contain.Func(ctx, func() {
 		defer close(done)
 		svc.cleanUpRestoreTest()
 		svc.scheduler.Run(ctx)
-	}()
+	})()
 	<-ctx.Done()
 	select {
 	case <-done:

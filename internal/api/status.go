@@ -14,7 +14,7 @@ type Health string
 // Health values, worst last. They determine the exit code of `ha status`.
 const (
 	HealthOK        Health = "ok"
-	HealthDegraded  Health = "degraded"   // a member is down or does not replicate, the loss of the primary's host would not be survived, or backups have stopped
+	HealthDegraded  Health = "degraded"   // a claim is false or unknown
 	HealthNoPrimary Health = "no_primary" // no server accepts writes
 	HealthNoQuorum  Health = "no_quorum"  // no majority of agents, so the cluster cannot make changes
 )
@@ -48,6 +48,8 @@ type Status struct {
 	Nodes       []NodeStatus `json:"nodes"`
 	Issues      []Issue      `json:"issues"`
 	VIPs        []VIPStatus  `json:"vips,omitempty"`
+	// Claims are what the health follows from. They are absent without a quorum, and before release 0.5.0.
+	Claims []Claim `json:"claims,omitempty"`
 	// Progress describes work that is planned or is making progress. The issues that it explains remain in Issues.
 	Progress []Progress `json:"progress,omitempty"`
 	// Routers lists the routers that are connected to the answering agent. They do not affect Health.

@@ -281,7 +281,7 @@ func TestTermWriteDuringShutdown(t *testing.T) {
 
 // breakDisk closes the store's file, so that writes fail with EBADF. Reads still work.
 func breakDisk(n *Node) {
-	path := filepath.Join(n.cfg.Dir, boltFile)
+	path := filepath.Join(n.cfg.Dir, StoreFile)
 	fds, _ := os.ReadDir("/proc/self/fd")
 	for _, e := range fds {
 		if to, err := os.Readlink("/proc/self/fd/" + e.Name()); err == nil && to == path {

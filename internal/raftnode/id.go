@@ -24,7 +24,7 @@ func LoadOrCreateID(dir string) (id string, fresh bool, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", false, fmt.Errorf("raft directory: %w", err)
 	}
-	hasStore := fsutil.MayExist(filepath.Join(dir, boltFile))
+	hasStore := fsutil.MayExist(filepath.Join(dir, StoreFile))
 	id, err = readID(dir)
 	if errors.Is(err, statefile.ErrDamaged) {
 		if hasStore {

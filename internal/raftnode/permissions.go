@@ -12,7 +12,7 @@ import (
 )
 
 // Files returns the names of this package's files in the Raft directory.
-func Files() []string { return []string{IDFile, boltFile, snapshotDir, statefile.Lineage.Name} }
+func Files() []string { return []string{IDFile, StoreFile, snapshotDir, statefile.Lineage.Name} }
 
 // MakePrivate removes group and other permissions from path, recursively. It ignores missing files.
 func MakePrivate(path string) error {

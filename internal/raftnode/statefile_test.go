@@ -13,7 +13,7 @@ import (
 func TestDamagedID(t *testing.T) {
 	dir := t.TempDir()
 	statetest.EachDamage(t, statefile.NodeID.In(dir).String(), func(t *testing.T) {
-		if err := os.WriteFile(filepath.Join(dir, boltFile), nil, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, StoreFile), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if _, _, err := LoadOrCreateID(dir); err == nil || !strings.Contains(err.Error(), dir) {

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	boltFile    = "raft.db"
+	// StoreFile is locked for as long as the store is open.
+	StoreFile   = "raft.db"
 	snapshotDir = "snapshots" // the directory name that raft.FileSnapshotStore uses
 	lockTimeout = time.Second
 	logCache    = 256 // entries kept in memory for followers
@@ -43,7 +44,7 @@ func openStore(cfg Config) (*store, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("raft directory: %w", err)
 	}
-	path := filepath.Join(cfg.Dir, boltFile)
+	path := filepath.Join(cfg.Dir, StoreFile)
 	if err := checkFile(path); err != nil {
 		return nil, openError(cfg.Dir, err)
 	}

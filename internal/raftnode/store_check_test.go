@@ -27,7 +27,7 @@ func TestDamagedStore(t *testing.T) {
 	if err := errors.Join(st.log.StoreLogs(entries), st.disk.SetUint64([]byte(keyTerm), 1), st.close()); err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(cfg.Dir, boltFile)
+	path := filepath.Join(cfg.Dir, StoreFile)
 	whole, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

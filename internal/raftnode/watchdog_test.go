@@ -163,7 +163,7 @@ func TestNodeID(t *testing.T) {
 	if err != nil || !fresh || len(id) != 16 {
 		t.Fatalf("%q, %v, %v", id, fresh, err)
 	}
-	store := filepath.Join(dir, boltFile)
+	store := filepath.Join(dir, StoreFile)
 	mustWrite(t, store)
 	if again, fresh, err := LoadOrCreateID(dir); again != id || fresh || err != nil {
 		t.Errorf("again: %q, %v, %v", again, fresh, err)

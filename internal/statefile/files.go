@@ -155,6 +155,12 @@ var (
 	Started = declare(File{Name: "started-*.json", Place: Runtime,
 		Holds:     "what mysqld was started with",
 		IfDamaged: "it is worked out from the running server"})
+	Crashes = declare(File{Name: "crashes-*.json", Place: Runtime,
+		Holds:     "the recent starts of the agent that no clean stop has followed",
+		IfDamaged: "those crashes are forgotten"})
+	Login = declare(File{Name: "login-*", Place: Runtime,
+		Holds:     "the password of the agent's MySQL account, for commands while the agent is down",
+		IfDamaged: "the agent writes it at its next start"})
 	ClientNote = declare(File{Name: "client.toml", Place: Runtime,
 		Holds:     "how commands find the agent",
 		IfDamaged: "the agent writes it at its next start"})

@@ -80,7 +80,6 @@ func (b *statusBuilder) witnessPortIssue(witness raftfsm.Member) {
 		}
 		if text := b.Reports[m.ID].Report.UnreachableLogs[witness.ID]; text != "" {
 			names, why = append(names, m.Name), cmp.Or(why, text)
-			b.degraded = b.degraded || m.ID != b.State.Primary && b.State.IsAcker(witness.ID)
 		}
 	}
 	if len(names) > 0 {

@@ -100,6 +100,8 @@ func (b *statusBuilder) changeStalled() string {
 		return restoreQuorumAdvice
 	case b.impasse != nil:
 		return b.impasseAdvice()
+	case !b.up(b.State.Primary) && !b.afterHostLoss.Votes.Majority(): // a voter whose disk is full elects, but stores nothing
+		return b.afterHostLoss.NoQuorum.Advice
 	case b.State.Phase == raftfsm.PhaseSettled:
 		return ""
 	}
@@ -177,7 +179,7 @@ func (b *statusBuilder) nodeStalled(code string, m raftfsm.Member) string {
 		return "no rebuild has started yet, because " + b.Doing
 	case code == coded.CodeNotReplicating && n.Report.ClusterOnDisk != "" && n.Report.ClusterOnDisk != b.State.Cluster:
 		return "check the datadir of " + m.Name + ": it holds the data of another cluster. To replace them: ha rebuild --node " + m.Name + " --from best"
-	case code == coded.CodeNotReplicating && b.serving && b.report != nil && !raftfsm.ErrantOf(&b.State, b.View, m.ID).IsEmpty():
+	case code == coded.CodeNotReplicating && !b.errantOf(m).IsEmpty():
 		return "see " + coded.CodeErrant + ": replication is not started on a server with errant transactions"
 	case code != coded.CodeNotAcking:
 	case acker && n.Detached >= attachTimeout:

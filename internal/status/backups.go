@@ -51,13 +51,22 @@ func archiveStuck(r *raftfsm.Report) bool {
 	return raftfsm.HasProblem(r, coded.CodeArchiveGap) || raftfsm.HasProblem(r, coded.CodeArchiveDiverged)
 }
 
+func backupsLate(r *raftfsm.Report) bool { return r.Backups != nil && r.Backups.Late }
+
+// stuckArchives returns the members whose archives cannot go on, unless another member archives.
+func (b *statusBuilder) stuckArchives(archive backupJob) []raftfsm.Member {
+	if len(b.liveMembers(archive.done)) > 0 {
+		return nil
+	}
+	return b.liveMembers(archiveStuck)
+}
+
 // backupIssues reports backups that are late, and backup work that no member does.
 func (b *statusBuilder) backupIssues() {
 	if !b.Quorum { // the members that this agent cannot reach may be doing the work
 		return
 	}
-	for _, m := range b.liveMembers(func(r *raftfsm.Report) bool { return r.Backups != nil && r.Backups.Late }) {
-		b.backupsBehind = true
+	for _, m := range b.liveMembers(backupsLate) {
 		if !raftfsm.HasProblem(b.Reports[m.ID].Report, coded.CodeBackupOld) {
 			b.issue(api.Warning, coded.CodeBackupOld, m.Name, "", "%s has missed two scheduled backups in a row", m.Name)
 		}
@@ -65,8 +74,7 @@ func (b *statusBuilder) backupIssues() {
 	duty := api.BackupDutyOf(&b.State)
 	schedule, archive := backupJobs(duty)
 	b.jobIssue(duty, schedule)
-	if stuck := b.liveMembers(archiveStuck); len(stuck) > 0 && len(b.liveMembers(archive.done)) == 0 {
-		b.backupsBehind = true
+	if stuck := b.stuckArchives(archive); len(stuck) > 0 {
 		b.issue(api.Warning, archive.code, stuck[0].Name, "follow the advice in the HA-ARCHIVE issue of "+stuck[0].Name,
 			"no node %s: the archive of %s cannot continue", archive.what, stuck[0].Name)
 		return
@@ -79,10 +87,18 @@ func (b *statusBuilder) liveMembers(match func(*raftfsm.Report) bool) []raftfsm.
 	return slices.DeleteFunc(slices.Clone(b.members), func(m raftfsm.Member) bool { return !b.up(m.ID) || !match(b.Reports[m.ID].Report) })
 }
 
-// jobIssue reports a job that the cluster has had and that no member does now.
+func (b *statusBuilder) dutyJustChanged(duty api.BackupDuty) bool {
+	return !duty.Since.IsZero() && b.Now.Sub(duty.Since).Abs() < dutyGrace // Since may come from another host's clock
+}
+
+// isUndone reports whether the cluster has had a job, and no member does it now.
+func (b *statusBuilder) isUndone(duty api.BackupDuty, job backupJob) bool {
+	wanted := duty.Store != "" || job.host != nil
+	return wanted && !b.dutyJustChanged(duty) && !b.workIsMoving(duty) && len(b.liveMembers(job.done)) == 0
+}
+
 func (b *statusBuilder) jobIssue(duty api.BackupDuty, job backupJob) {
-	justChanged := !duty.Since.IsZero() && b.Now.Sub(duty.Since).Abs() < dutyGrace // Since may come from another host's clock
-	if duty.Store == "" && job.host == nil || justChanged || b.workIsMoving(duty) || len(b.liveMembers(job.done)) > 0 {
+	if !b.isUndone(duty, job) {
 		return
 	}
 	var why, next string
@@ -91,7 +107,6 @@ func (b *statusBuilder) jobIssue(duty api.BackupDuty, job backupJob) {
 	} else {
 		why, next = b.whyHostStopped(job.host)
 	}
-	b.backupsBehind = true
 	b.issue(api.Warning, job.code, "", next+"; to do without backups, run `ha backup config --off`", "no node %s: %s", job.what, why)
 }
 

@@ -2,6 +2,7 @@
 // status` reports, warns of and predicts, how severe each issue is, and which advice goes with it. The status page, the
 // metrics and the notifications use the same result. Start at Build in status.go.
 //
+//	claims                      the health, from evidence
 //	issues, problems            issues of the cluster, and problems that agents report
 //	advice, error_advice        what the operator should do next
 //	progress                    which issues only show that work is in progress

@@ -217,21 +217,16 @@ func (b *statusBuilder) ackIssues() {
 	s := &b.State
 	want := s.KPolicy()
 	if b.report == nil { // the primary's agent does not report
-		b.degraded = true
 		return
 	}
 	b.slowAcksIssue()
+	b.slowDiskIssue()
 	attached := b.attachedAckers()
-	if attached < want {
-		b.degraded = true
-	}
 	switch {
 	case s.K == 0 && want > 0:
-		b.degraded = true
 		b.issue(api.Critical, coded.CodeAsync, "", "",
 			"commits wait for no replica: if %s dies now, rows may be lost, so no failover starts automatically", b.primary.Name)
 	case s.K == 0 && raftfsm.AsyncForMaintenance(s):
-		b.degraded = true
 		b.issue(api.Warning, coded.CodeAsync, "", "end the maintenance as soon as possible",
 			"commits wait for no replica during the maintenance: if the host of %s is lost, rows may be lost", b.primary.Name)
 	case s.K == 0 && len(s.DataMembers()) > 1:
@@ -240,25 +235,21 @@ func (b *statusBuilder) ackIssues() {
 	case attached < s.K:
 		next := ""
 		if s.Policy.Availability == raftfsm.Strict {
-			next = cmp.Or(endMaintenance(s), "bring the replicas back: see their issues") +
+			next = cmp.Or(raftfsm.EndMaintenanceAdvice(s), "bring the replicas back: see their issues") +
 				". If the replicas are permanently lost or must be rebuilt, run `ha config set availability=available` to allow writes until a replica acknowledges again"
 		}
 		b.issue(api.Critical, coded.CodeAcksShort, "", next,
 			"only %d of %d required replicas acknowledge commits: writes are blocked", attached, want)
+	case raftfsm.EnforcedAcks(b.report) < s.K && s.Phase == raftfsm.PhaseSettled:
+		b.issue(api.Warning, coded.CodeNoFailover, "", "find out who changes the semi-sync variables on "+b.primary.Name,
+			"a failover could lose rows: mysqld of %s waits for fewer acknowledgements than the cluster state requires", b.primary.Name)
 	case attached < want || s.K < want:
-		b.degraded = true
 		b.issue(api.Warning, coded.CodeAcksShort, "", "",
 			"%d of %d required replicas acknowledge commits; each commit currently waits for %d of them", attached, want, s.K)
 	}
-	for _, uuid := range s.Strays(b.report) {
-		// Do not report a member whose mysqld runs: either it has just left the ack set, or its agent reports this.
-		i := slices.IndexFunc(s.Members, func(m raftfsm.Member) bool { return m.ServerUUID == uuid })
-		if s.K == 0 || i >= 0 && (!b.up(s.Members[i].ID) || b.Reports[s.Members[i].ID].Report.Mysqld == raftfsm.MysqldRunning) {
-			continue
-		}
-		b.degraded = true
-		if i >= 0 {
-			name := s.Members[i].Name
+	for _, uuid := range b.strays() {
+		if m, isMember := b.memberWithUUID(uuid); isMember {
+			name := m.Name
 			b.issue(api.Critical, coded.CodeStrayAcker, name, "ha is locking the node's replication account to disconnect it; if this persists, restart the agent on "+name,
 				"the agent of %s acknowledges commits of %s but is not in the ack set: a failover would lose any commit that only this agent has received", name, b.primary.Name)
 			continue
@@ -266,12 +257,31 @@ func (b *statusBuilder) ackIssues() {
 		b.issue(api.Critical, coded.CodeStrayAcker, b.primary.Name, "",
 			"%s acknowledges commits of %s but is not a member: ha keeps killing its connection, because a failover would lose any commit that only this server has received", raftfsm.ServerText(uuid), b.primary.Name)
 	}
-	if b.report.Waiting > 0 && b.report.WaitingFor >= waitReportThreshold {
-		b.degraded = true
+	if commitsWait(b.report) {
 		b.issue(api.Critical, coded.CodeWritesWait, b.primary.Name, "",
 			"%s on %s for acknowledgements, the oldest for %s",
 			Plural(b.report.Waiting, "commit waits", "commits wait"), b.primary.Name, seconds(b.report.WaitingFor))
 	}
+}
+
+func commitsWait(primary *raftfsm.Report) bool {
+	return primary.Waiting > 0 && primary.WaitingFor >= waitReportThreshold
+}
+
+// strays returns the server_uuids that acknowledge commits without being in the ack set. It omits a member whose
+// mysqld runs: either that has just left the ack set, or its agent reports this.
+func (b *statusBuilder) strays() []string {
+	return slices.DeleteFunc(b.State.Strays(b.report), func(uuid string) bool {
+		m, isMember := b.memberWithUUID(uuid)
+		return b.State.K == 0 || isMember && (!b.up(m.ID) || b.Reports[m.ID].Report.Mysqld == raftfsm.MysqldRunning)
+	})
+}
+
+func (b *statusBuilder) memberWithUUID(uuid string) (raftfsm.Member, bool) {
+	if i := slices.IndexFunc(b.members, func(m raftfsm.Member) bool { return m.ServerUUID == uuid }); i >= 0 {
+		return b.members[i], true
+	}
+	return raftfsm.Member{}, false
 }
 
 // maintenanceIssue reports that a node is under maintenance. After the planned end, the issue becomes a warning.
@@ -321,8 +331,8 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		return
 	}
 	b.rebuildBacklogIssues(m, r)
-	if lease, ok := b.State.Rebuild(m.ID); ok || r.Rebuild != nil && !r.Rebuild.Done && r.Rebuild.Err == "" {
-		b.rebuildIssue(m, lease, r.Rebuild)
+	if b.isRebuilding(m, r) {
+		b.rebuildIssue(m, r.Rebuild)
 		return
 	}
 	if raftfsm.HasProblem(r, coded.CodeOtherFlavor) && r.Mysqld != raftfsm.MysqldRunning {
@@ -330,7 +340,6 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	}
 	log := "see mysqld's error log on " + m.Name
 	if e := r.DecodedStartError(); e != nil {
-		b.degraded = true
 		next := b.adviceFor(startAdvice, e.Class, m.Name, e.Subject)
 		if r.Container && e.Class == raftfsm.ClassDataInUse {
 			next.text = "stop the other container that uses the volume of " + m.Name
@@ -339,13 +348,11 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		return
 	}
 	if r.Stopping && r.Mysqld != raftfsm.MysqldDown {
-		b.degraded = true
 		b.advisedIssue(api.Warning, coded.CodeMysqldDown, m.Name, waitAdvice("wait: a clean shutdown can take minutes"), "mysqld of %s is shutting down, as requested", m.Name)
 		return
 	}
 	switch r.Mysqld {
 	case raftfsm.MysqldDown, raftfsm.MysqldNone:
-		b.degraded = true
 		next := waitAdvice("wait: its agent starts it again; if it stays down, " + log + ", or rebuild the node: ha rebuild --node " + m.Name + " --from best")
 		if raftfsm.HasProblem(r, coded.CodeKeptDown) {
 			next = advice{text: codes.Do(coded.CodeKeptDown, m.Name)}
@@ -354,11 +361,9 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 			"mysqld of %s is down%s", m.Name, Colon(r.MysqldErr))
 		return
 	case raftfsm.MysqldStarting:
-		b.degraded = true
 		b.issue(api.Info, coded.CodeMysqldStarting, m.Name, "", "mysqld of %s %s", m.Name, startingText(r.HungFor))
 		return
 	case raftfsm.MysqldHung:
-		b.degraded = true
 		b.issue(api.Critical, coded.CodeMysqldHung, m.Name, "",
 			"mysqld of %s is running but has not answered for %s%s", m.Name, seconds(r.HungFor), Colon(r.MysqldErr))
 		return
@@ -371,7 +376,6 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 
 // unreachableIssue adds the issue for a node whose agent does not report.
 func (b *statusBuilder) unreachableIssue(m raftfsm.Member, seen Seen) {
-	b.degraded = true
 	silent := "does not answer"
 	if seen.Report != nil {
 		silent = "has not answered for " + seconds(seen.Age)

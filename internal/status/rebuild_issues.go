@@ -7,8 +7,12 @@ import (
 	"ha/raftfsm"
 )
 
-func (b *statusBuilder) rebuildIssue(m raftfsm.Member, lease raftfsm.Rebuild, r *raftfsm.RebuildReport) {
-	b.degraded = true
+func (b *statusBuilder) isRebuilding(m raftfsm.Member, r *raftfsm.Report) bool {
+	return b.State.Rebuilding(m.ID) || r.Rebuild != nil && !r.Rebuild.Done && r.Rebuild.Err == ""
+}
+
+func (b *statusBuilder) rebuildIssue(m raftfsm.Member, r *raftfsm.RebuildReport) {
+	lease, _ := b.State.Rebuild(m.ID)
 	text := m.Name + " is being rebuilt"
 	if lease.Donor != "" {
 		text += " from " + b.name(lease.Donor)

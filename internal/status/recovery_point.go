@@ -9,11 +9,8 @@ import (
 	"ha/raftfsm"
 )
 
-// recoveryPoint sets the best of the recovery points that the nodes report, and adds an issue if it is far behind
-// or cannot advance.
-func (b *statusBuilder) recoveryPoint() {
-	var best *raftfsm.RecoveryPoint
-	var node string
+// bestRecoveryPoint returns the best of the recovery points that the nodes report, or nil.
+func (b *statusBuilder) bestRecoveryPoint() (best *raftfsm.RecoveryPoint, holder raftfsm.Member) {
 	for _, m := range b.members {
 		seen := b.Reports[m.ID]
 		if seen.Report == nil || seen.Report.RecoveryPoint == nil {
@@ -24,14 +21,20 @@ func (b *statusBuilder) recoveryPoint() {
 			p.Behind += seen.Age
 		}
 		if best == nil || comparePoints(&p, best) < 0 {
-			best, node = &p, m.Name
+			best, holder = &p, m
 		}
 	}
+	return best, holder
+}
+
+// recoveryPoint sets the best recovery point, and adds an issue if it is far behind or cannot advance.
+func (b *statusBuilder) recoveryPoint() {
+	best, holder := b.bestRecoveryPoint()
 	if best == nil {
 		return
 	}
+	node := holder.Name
 	b.st.RecoveryPoint = &api.RecoveryPoint{Place: best.Place, OffHost: best.OffHost, Node: node, Ranges: best.Ranges, LastTest: best.LastTest}
-	b.backupsBehind = b.backupsBehind || best.Behind > best.Limit
 	if !best.Time.IsZero() {
 		b.st.RecoveryPoint.Time, b.st.RecoveryPoint.BehindSeconds = &best.Time, new(best.Behind.Seconds())
 	}

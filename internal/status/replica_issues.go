@@ -14,28 +14,20 @@ import (
 
 func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 	if !r.ReadOnly && !r.SuperReadOnly {
-		b.degraded = true
 		b.issue(api.Critical, coded.CodeWritable, m.Name, "",
 			"%s is not the primary and its mysqld is writable", m.Name)
 	}
-	if b.State.RowsDiffer(m.ID) && raftfsm.HasProblem(r, coded.CodeUnverified) { // it will not acknowledge until it is repaired
-		b.degraded = true
-	}
-	if b.report != nil && b.serving {
-		if errant := raftfsm.ErrantOf(&b.State, b.View, m.ID); !errant.IsEmpty() {
-			b.degraded = true
-			next := ""
-			if !b.State.Policy.RebuildDiverged {
-				next = "inspect the transactions, then rebuild the node: ha rebuild --node " + m.Name + " --from best"
-			}
-			b.issue(api.Warning, coded.CodeErrant, m.Name, next,
-				"%s has %s that %s lacks: %s%s", m.Name, Plural(int(errant.Count()), "transaction", "transactions"), b.primary.Name, errant, b.errantCause(errant, r))
+	if errant := b.errantOf(m); !errant.IsEmpty() {
+		next := ""
+		if !b.State.Policy.RebuildDiverged {
+			next = "inspect the transactions, then rebuild the node: ha rebuild --node " + m.Name + " --from best"
 		}
+		b.issue(api.Warning, coded.CodeErrant, m.Name, next,
+			"%s has %s that %s lacks: %s%s", m.Name, Plural(int(errant.Count()), "transaction", "transactions"), b.primary.Name, errant, b.errantCause(errant, r))
 	}
 	rep := r.Replica
 	switch no := raftfsm.NotProvisioned(&b.State, b.View, m.ID); {
 	case no.Code != "":
-		b.degraded = true
 		b.issue(api.Warning, coded.CodeNotFilled, m.Name, provisionAdvice(b.serverFlavor(), no.Code, m.Name, b.primary.Name),
 			"%s is empty and cannot be provisioned: the binary logs of %s do not contain all the data, and cloning is not possible: %s", m.Name, b.primary.Name, no.Text)
 	case rep == nil || rep.SQLError == "" && !b.serving:
@@ -51,7 +43,7 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 			next.text += "; if replication stays stopped for " + p.RebuildBroken.String() + ", the replica is rebuilt from a healthy node (rebuild_broken)"
 		}
 		b.notReplicating(m, next, "it cannot apply a transaction: "+rep.SQLError)
-	case b.State.PrimaryUUID != "" && rep.SourceUUID != "" && rep.SourceUUID != b.State.PrimaryUUID:
+	case b.hasOtherSource(rep):
 		b.notReplicating(m, b.setSourceAdvice(), "its source is "+rep.SourceHost+":"+strconv.Itoa(rep.SourcePort))
 	case !b.receiverWorks(m, r):
 		b.receiverIssue(m, rep)
@@ -62,6 +54,25 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 	default:
 		b.ackerIssues(m, rep)
 	}
+}
+
+// errantOf returns the transactions of a replica that a working primary lacks.
+func (b *statusBuilder) errantOf(m raftfsm.Member) gtid.Set {
+	if b.report == nil || !b.serving {
+		return gtid.Set{}
+	}
+	return raftfsm.ErrantOf(&b.State, b.View, m.ID)
+}
+
+func (b *statusBuilder) hasOtherSource(rep *raftfsm.ReplicaReport) bool {
+	return b.State.PrimaryUUID != "" && rep.SourceUUID != "" && rep.SourceUUID != b.State.PrimaryUUID
+}
+
+// isEnteringAckSet reports whether a receiver is connecting because its node has just entered the ack set, which restarts
+// a working receiver. Any other restart may only have cleared its error.
+func (b *statusBuilder) isEnteringAckSet(m raftfsm.Member, rep *raftfsm.ReplicaReport) bool {
+	connecting := !rep.IORunning && rep.IOWanted && rep.IOError == ""
+	return connecting && b.State.IsAcker(m.ID) && b.View.Node(m.ID).Detached < b.State.Policy.AckerGone
 }
 
 var startThreadsAdvice = waitAdvice("wait: the coordinator will start its replication threads")
@@ -112,10 +123,6 @@ func (b *statusBuilder) receiverIssue(m raftfsm.Member, rep *raftfsm.ReplicaRepo
 	case rep.IOError != "":
 		b.notReplicating(m, b.adviceFor(receiveAdvice, rep.Decoded().IODetail, m.Name, ""), "it does not receive transactions: "+rep.IOError)
 	case rep.IOWanted && rep.SQLRunning:
-		// Entering the ack set restarts a working receiver. Any other restart may only have cleared its error.
-		if !b.State.IsAcker(m.ID) || b.View.Node(m.ID).Detached >= b.State.Policy.AckerGone {
-			b.degraded = true
-		}
 		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: the replica is connecting to the primary"), "%s is connecting to %s", m.Name, b.primary.Name)
 	default:
 		b.notReplicating(m, startThreadsAdvice, "it does not receive transactions")
@@ -137,7 +144,6 @@ func (b *statusBuilder) errantCause(errant gtid.Set, r *raftfsm.Report) string {
 }
 
 func (b *statusBuilder) notReplicating(m raftfsm.Member, next advice, why string) {
-	b.degraded = true
 	b.advisedIssue(api.Warning, coded.CodeNotReplicating, m.Name, next, "%s does not replicate: %s", m.Name, why)
 }
 
@@ -147,9 +153,6 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 	switch apply := b.Reports[m.ID].Applying; {
 	case isDelayed(m, b.Reports[m.ID].Report): // its lag is not an issue
 	case apply.StalledFor >= raftfsm.StalledAfter:
-		if apply.StalledFor >= raftfsm.ProgressLimit { // a shorter stall is usually one long transaction
-			b.degraded = true
-		}
 		b.issue(api.Warning, coded.CodeStands, m.Name, "",
 			"%s has applied nothing for %s, and %s", m.Name, seconds(apply.StalledFor), Plural(int(apply.Backlog), "received transaction waits", "received transactions wait"))
 	case rep.Lag > limit:

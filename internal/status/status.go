@@ -38,19 +38,7 @@ type Seen struct {
 	raftfsm.Applying
 }
 
-// Build computes the status. The first matching rule determines the health:
-//
-//   - no_quorum: no majority of voters can be reached.
-//   - no_primary: no server accepts writes. The last promoted server counts as accepting writes if its
-//     report says that it is writable and is not older than a lease. During a change of primary, the
-//     report must also show a lease for the current epoch.
-//   - degraded: the cluster would not survive the loss of its primary's host (no quorum would be
-//     left, the epoch could not be closed, the last commits could be only on unfit replicas, or no node
-//     could take over within seconds), fewer ackers are attached than the policy wants, a member is down,
-//     not replicating, writable or errant, clients may not reach the primary, commits stay in one zone
-//     against the policy, the epoch is not settled, or backups have stopped or are behind.
-//   - ok: none of the above. This includes clusters that are not set up for failover: one data node, two
-//     nodes without a witness, one voter, no replica that may be promoted, acks=0, or paused failover.
+// Build computes the status. Its health follows from the claims in claims.go, and the issues only explain it.
 func Build(in Input) api.Status {
 	b := newStatusBuilder(in)
 	for _, m := range b.members {
@@ -62,6 +50,16 @@ func Build(in Input) api.Status {
 		}
 	}
 	b.vips()
+	b.judge()
+	b.addIssues()
+	b.explainDoubt()
+	if in.View != nil {
+		b.drains()
+	}
+	return b.finish()
+}
+
+func (b *statusBuilder) addIssues() {
 	b.clusterIssues()
 	b.levelIssues()
 	b.seriesIssue()
@@ -76,10 +74,6 @@ func Build(in Input) api.Status {
 	b.survivalIssue()
 	b.backupIssues()
 	b.recoveryPoint()
-	if in.View != nil {
-		b.drains()
-	}
-	return b.finish()
 }
 
 // statusBuilder holds the input and intermediate results of Build.
@@ -93,9 +87,8 @@ type statusBuilder struct {
 	serving   bool                    // the primary accepts writes
 	external  *raftfsm.ExternalSource // the external source, if any; primary is then the node that replicates from it
 	impasse   *raftfsm.Impasse        // why the failover is blocked; nil if it is not
-	degraded  bool
-	// backupsBehind also degrades the health, but says nothing about availability.
-	backupsBehind bool
+	// afterHostLoss is the failover that would follow the loss of the primary's host.
+	afterHostLoss raftfsm.Forecast
 	// needsAction is true if there is no primary and the advice is not to wait.
 	needsAction bool
 	// waiting holds the issues whose advice is to wait.
@@ -107,9 +100,12 @@ func newStatusBuilder(in Input) *statusBuilder {
 	in.State = in.State.WithReceiverAsPrimary()
 	b := &statusBuilder{Input: in, members: slices.Clone(in.State.Members), external: external, waiting: map[api.Issue]bool{}}
 	b.deadAfter = cmp.Or(in.State.Policy.DeadAfter, raftfsm.DefaultPolicy().DeadAfter)
-	if b.View == nil {
-		b.View = viewOf(in.Reports)
+	b.View = new(*cmp.Or(in.View, viewOf(in.Reports)))
+	b.View.Servers = nil
+	for _, r := range in.Raft {
+		b.View.Servers = append(b.View.Servers, raftfsm.RaftServer(r))
 	}
+	b.afterHostLoss = raftfsm.AfterLoss(&b.State, b.View, b.State.Primary)
 	slices.SortFunc(b.members, func(x, y raftfsm.Member) int { return cmp.Compare(x.Name, y.Name) })
 	s := in.State
 	b.primary, _ = s.Member(s.Primary)
@@ -361,27 +357,15 @@ func (b *statusBuilder) raftRole(id raftfsm.NodeID) string {
 }
 
 func (b *statusBuilder) finish() api.Status {
-	switch {
-	case !b.Quorum:
-		b.st.Health = api.HealthNoQuorum
-	case !b.serving && b.external != nil:
-		b.st.Health = api.HealthDegraded
-	case !b.serving:
-		b.st.Health = api.HealthNoPrimary
-	case b.degraded || b.State.Phase != raftfsm.PhaseSettled:
-		b.st.Health = api.HealthDegraded
-	default:
-		b.st.Health = api.HealthOK
-	}
 	rank := map[api.Severity]int{api.Critical: 0, api.Warning: 1, api.Info: 2}
 	slices.SortStableFunc(b.st.Issues, func(x, y api.Issue) int {
 		return cmp.Compare(rank[x.Severity], rank[y.Severity])
 	})
 	b.st.Progress = b.progress()
-	b.st.Verdict = b.forecast().verdict()
+	b.st.Verdict = forecast{s: &b.State, v: b.View, st: &b.st, sealDelay: b.sealDelay()}.verdict()
 	b.st.Verdict.NeedsAction = b.needsAction
-	if b.st.Health == api.HealthOK && b.backupsBehind {
-		b.st.Health, b.st.Verdict.OnlyBackups = api.HealthDegraded, true
+	if doubt := b.firstDoubt(); doubt != nil {
+		b.st.Verdict.OnlyBackups = doubt.Name == api.ClaimBackups
 	}
 	if b.st.Health == api.HealthNoPrimary && b.State.Phase == raftfsm.PhaseRevoke {
 		b.st.Verdict.Reason = b.State.Why

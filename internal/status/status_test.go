@@ -258,8 +258,11 @@ func TestStatus(t *testing.T) {
 
 		{"paused", func(in *Input) { in.State.Policy.Paused = true }, api.HealthOK, []string{coded.CodePaused}},
 		{"a problem reported", func(in *Input) {
-			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: "HA-DISK", Text: "the disk is full"}}
-		}, api.HealthOK, []string{"HA-DISK"}},
+			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeNotify, Text: "the webhook fails"}}
+		}, api.HealthOK, []string{coded.CodeNotify}},
+		{"a problem that this release does not know", func(in *Input) {
+			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: "HA-NEW", Text: "something"}}
+		}, api.HealthDegraded, []string{"HA-NEW"}},
 		{"a replica's full disk", func(in *Input) {
 			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: "HA-DISK-FULL", Text: "the disk is full"}}
 		}, api.HealthDegraded, []string{"HA-DISK-FULL"}},

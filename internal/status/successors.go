@@ -1,19 +1,14 @@
-// This file reports how soon each replica could take over, and degrades the cluster if none could.
+// This file reports how soon each replica could take over, and explains why no failover would finish.
 
 package status
 
 import (
-	"fmt"
 	"strings"
-	"time"
 
 	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/raftfsm"
 )
-
-// maxPromotionTime is the longest estimated takeover time for which the cluster still counts as healthy.
-const maxPromotionTime = 10 * time.Second
 
 // viewOf builds a partial coordinator view from reports alone.
 func viewOf(reports map[raftfsm.NodeID]Seen) *raftfsm.View {
@@ -43,10 +38,10 @@ func (b *statusBuilder) isSuccessor(m raftfsm.Member) bool {
 	return m.ID != b.State.Primary && !m.NoPromote && !m.Leaving
 }
 
-// successorIssue marks the cluster as degraded if no replica could be promoted within maxPromotionTime. It does
-// nothing if the configuration allows no replica to be promoted.
+// successorIssue reports that no replica could be promoted within maxPromotionTime, although one may be.
 func (b *statusBuilder) successorIssue() {
-	if !b.serving || b.report == nil || b.external != nil {
+	f := b.afterHostLoss
+	if !b.serving || b.report == nil || b.external != nil || len(f.Next) > 0 && f.After <= maxPromotionTime {
 		return
 	}
 	var not []string
@@ -54,67 +49,35 @@ func (b *statusBuilder) successorIssue() {
 		if !b.isSuccessor(m) {
 			continue
 		}
-		after, no := raftfsm.TimeToPromote(&b.State, b.View, m.ID)
-		switch {
-		case no.Code != "":
-			not = append(not, m.Name+" ("+no.Text+")")
-		case after <= maxPromotionTime:
-			return
-		default:
-			not = append(not, fmt.Sprintf("%s (has to apply %s)", m.Name, b.Reports[m.ID].BacklogText()))
+		why := "its final position could not be used"
+		if after, no := raftfsm.TimeToPromote(&b.State, b.View, m.ID); no.Code != "" {
+			why = no.Text
+		} else if after > maxPromotionTime {
+			why = "has to apply " + b.Reports[m.ID].BacklogText()
 		}
+		not = append(not, m.Name+" ("+why+")")
 	}
-	if len(not) == 0 {
-		return
+	if len(not) > 0 {
+		b.issue(api.Warning, coded.CodeNoSuccessor, "", "see the replicas' issues; if "+b.primary.Name+" fails before those issues are fixed, restart that server",
+			"no node could take over from %s within seconds: %s", b.primary.Name, strings.Join(not, "; "))
 	}
-	b.degraded = true
-	b.issue(api.Warning, coded.CodeNoSuccessor, "", "see the replicas' issues; if "+b.primary.Name+" fails before those issues are fixed, restart that server",
-		"no node could take over from %s within seconds: %s", b.primary.Name, strings.Join(not, "; "))
 }
 
-// survivalIssue degrades the cluster if no failover would be possible after the loss of the primary's host,
-// because too few voters or usable ackers would be left. It adds no issue if the cluster is already degraded, so that
-// one fault raises only one alarm.
+// survivalIssue reports that no failover would be possible after the loss of the primary's host. It adds nothing if
+// something else is wrong too, so that one fault raises only one alarm.
 func (b *statusBuilder) survivalIssue() {
-	s := &b.State
-	if b.degraded || !b.Quorum || !b.serving || b.external != nil || s.Phase != raftfsm.PhaseSettled {
+	f, doubt := b.afterHostLoss, b.firstDoubt()
+	otherFault := doubt != nil && doubt.Name != api.ClaimFailover && doubt.Name != api.ClaimBackups
+	if otherFault || !b.Quorum || b.external != nil || len(f.Next) == 0 || f.After > maxPromotionTime {
 		return
 	}
-	staying, successors := 0, 0
-	for _, m := range s.Members {
-		if m.Leaving {
-			continue
-		}
-		staying++
-		if m.ID != s.Primary && !m.Witness && !m.NoPromote {
-			successors++
+	severity, no := api.Info, f.NoAcker // a cluster that is always this small only gets a note
+	for _, o := range []raftfsm.Obstacle{f.NoAcker, f.NoCopy, f.NotClosed, f.NoQuorum} {
+		if o.Why != "" && !o.Chosen {
+			severity, no = api.Warning, o
 		}
 	}
-	if successors == 0 {
-		return
-	}
-	f, lost := b.forecast(), []string{b.st.Primary}
-	var no api.Outlook
-	if staying >= 3 && s.Policy.MaxVoters >= 3 {
-		no = f.noQuorum(lost)
-	}
-	if no.Not == "" && s.K > 0 {
-		no = f.noClosing(lost)
-	}
-	if no.Not == "" {
-		no = f.noUsableCopy(lost)
-	}
-	if no.Not == "" && b.report != nil && raftfsm.EnforcedAcks(b.report) < s.K {
-		no = api.Outlook{Not: "its mysqld waits for fewer acknowledgements than the cluster state requires", Do: "find out who changes the semi-sync variables on " + b.primary.Name}
-	}
-	severity := api.Warning
-	if no.Not == "" {
-		if no = f.noNewAcker(lost); endMaintenance(s) == "" {
-			severity = api.Info // the cluster is always this small, so the operator has chosen that
-		}
-	}
-	if no.Not != "" {
-		b.degraded = severity == api.Warning
-		b.issue(severity, coded.CodeNoFailover, "", no.Do, "the cluster would not survive the loss of the host of %s: %s", b.primary.Name, no.Not)
+	if no.Why != "" {
+		b.issue(severity, coded.CodeNoFailover, "", no.Advice, "the cluster would not survive the loss of the host of %s: %s", b.primary.Name, no.Why)
 	}
 }

@@ -67,11 +67,9 @@ func (b *statusBuilder) vipIssues() {
 		switch {
 		case v.Holder != "" || !b.serving || b.report == nil || b.external != nil: // until the cutover, clients use the source's address
 		case v.Role == string(vip.Primary):
-			b.degraded = true
 			b.issue(api.Warning, coded.CodeVIPNobody, "", "wait a second; if this persists, check the log of the agent on "+b.primary.Name,
 				"no node holds the virtual IP %s", v.Address)
 		default:
-			b.degraded = b.degraded || len(b.State.DataMembers()) > 1 // a cluster with one data node has no replica that could hold the reader address
 			b.issue(api.Warning, coded.CodeVIPNobody, "", "bring a replica back: see the issues listed for the replicas",
 				"no node holds the virtual IP %s: no replica is fit to serve reads", v.Address)
 		}

@@ -12,6 +12,13 @@ import (
 
 const enableSpread = "ha config set spread_zones=true"
 
+// staysInOneZone reports whether commits may stay in one zone against the policy.
+func (b *statusBuilder) staysInOneZone() bool {
+	s := &b.State
+	lacksZone := s.Policy.SpreadZones && b.primary.Zone == "" && len(s.Zones()) > 1
+	return s.K > 0 && !raftfsm.InTwoZones(s) && (lacksZone || raftfsm.WantsTwoZones(s, s.Primary))
+}
+
 // zoneIssues reports commits that stay in one zone against the policy, and a primary outside the preferred zones.
 func (b *statusBuilder) zoneIssues() {
 	s := &b.State
@@ -19,13 +26,11 @@ func (b *statusBuilder) zoneIssues() {
 		return
 	}
 	switch {
-	case s.K == 0 || raftfsm.InTwoZones(s):
-	case s.Policy.SpreadZones && b.primary.Zone == "" && len(s.Zones()) > 1:
-		b.degraded = true
+	case !b.staysInOneZone():
+	case b.primary.Zone == "":
 		b.issue(api.Warning, coded.CodeOneZone, "", "set zone in the configuration of "+b.primary.Name+", and restart its agent",
 			"the primary %s has no zone, so its commits may stay in one zone", b.primary.Name)
-	case raftfsm.WantsTwoZones(s, s.Primary):
-		b.degraded = true
+	default:
 		b.issue(api.Warning, coded.CodeOneZone, "", "", "commits may be acknowledged only within zone %s, so the loss of that zone could lose rows", b.primary.Zone)
 	}
 	preferred := s.Policy.PrimaryZones
@@ -46,8 +51,9 @@ func (b *statusBuilder) zoneIssues() {
 // zoneLoss predicts what happens if all hosts of one zone are lost.
 type zoneLoss struct {
 	forecast
-	zone string
-	lost []string // the names of the zone's members, and of the members that have no zone and so may be in it
+	zone  string
+	lost  []string // the names of the zone's members, and of the members that have no zone and so may be in it
+	after raftfsm.Forecast
 }
 
 // zoneOutlooks predicts the loss of each zone. Without a quorum it predicts nothing, because the state may be outdated.
@@ -59,7 +65,13 @@ func (f forecast) zoneOutlooks() []api.ZoneOutlook {
 	unknown := f.membersOf("")
 	for _, zone := range f.s.Zones() {
 		nodes := f.membersOf(zone)
-		loss := zoneLoss{f, zone, slices.Concat(nodes, unknown)}
+		var lost []raftfsm.NodeID
+		for _, m := range f.s.Members {
+			if m.Zone == zone || m.Zone == "" {
+				lost = append(lost, m.ID)
+			}
+		}
+		loss := zoneLoss{f, zone, f.s.Names(lost), raftfsm.AfterLoss(f.s, f.v, lost...)}
 		o := loss.outlook()
 		if o.Not != "" && len(unknown) > 0 {
 			o.Do = "set zone in the configuration of " + strings.Join(unknown, ", ") + ": a node without a zone counts as lost with every zone"
@@ -85,19 +97,22 @@ func (z zoneLoss) outlook() api.Outlook {
 	if !slices.Contains(z.lost, z.st.Primary) {
 		return firstObstacle(z.noMajority(), z.writesWait())
 	}
-	if no := firstObstacle(z.noFailover(), z.noReplica(), z.notSpread(), z.noMajority(), z.noClosing(z.lost), z.noUsableCopy(z.lost), z.noNewAcker(z.lost)); no.Not != "" {
+	no := firstObstacle(z.noFailover(), z.noReplica(), z.notSpread(), z.noMajority(), blocked(z.after.NotClosed), blocked(z.after.NoCopy), blocked(z.after.NoAcker))
+	if no.Not != "" {
 		return no
 	}
-	return z.successors(z.lost)
+	return successors(z.after)
 }
 
 // risksRows reports whether the other zones may lack acknowledged rows. They need both the last commits and a fit copy of
 // the data, which a witness does not have.
 func (z zoneLoss) risksRows() bool {
 	hasCopy := slices.ContainsFunc(z.st.Nodes, func(n api.NodeStatus) bool {
-		return n.Role == "replica" && (n.Acker || n.Spare) && !slices.Contains(z.lost, n.Name) && !slices.Contains(z.unfit, n.Name)
+		id := raftfsm.NodeID(n.ID)
+		fit := raftfsm.Fitness(z.s, z.v, id, raftfsm.UseAck).Code == "" && raftfsm.Defect(z.s, z.v, id).Code == ""
+		return n.Role == "replica" && (n.Acker || n.Spare) && !slices.Contains(z.lost, n.Name) && fit
 	})
-	return slices.Contains(z.lost, z.st.Primary) && (!hasCopy || !raftfsm.InTwoZones(z.s) || z.noUsableCopy(z.lost).Not != "")
+	return slices.Contains(z.lost, z.st.Primary) && (!hasCopy || !raftfsm.InTwoZones(z.s) || z.after.NoCopy.Why != "")
 }
 
 func (z zoneLoss) noReplica() api.Outlook {
@@ -119,7 +134,7 @@ func (z zoneLoss) notSpread() api.Outlook {
 }
 
 func (z zoneLoss) noMajority() api.Outlook {
-	no := z.noQuorum(z.lost)
+	no := blocked(z.after.NoQuorum)
 	if no.Not == "" {
 		return no
 	}
@@ -127,8 +142,8 @@ func (z zoneLoss) noMajority() api.Outlook {
 	for _, m := range z.s.Members {
 		all = append(all, m.ID)
 	}
-	switch voters, left, cures := z.votes(z.lost); {
-	case left+len(cures) > voters/2: // the votes are spread, but some voters are down
+	switch {
+	case z.after.Votes.MajorityAfterRepair(): // the votes are spread, but some voters are down
 	case len(z.s.Zones()) < 3:
 		no.Do = "add a witness in a third zone"
 	case !z.s.Policy.SpreadZones && raftfsm.SpreadVotes(z.s, all) != nil:

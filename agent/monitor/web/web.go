@@ -25,6 +25,7 @@ import (
 	"github.com/klauspost/compress/gzhttp"
 
 	"ha/internal/api"
+	"ha/internal/contain"
 	"ha/internal/wire"
 	"ha/raftfsm"
 )
@@ -41,6 +42,8 @@ const (
 
 // Config configures a [Server].
 type Config struct {
+	// Pages, if set, contains a panic of the status page or the metrics. The health checks go on.
+	Pages *contain.Part
 	// Token returns the token for all endpoints except health checks. Without one, only health checks are served.
 	Token func() string
 	// TLS, if not nil, adds HTTPS on the same port. Plain HTTP is always served, so that adding a certificate does
@@ -105,8 +108,10 @@ func (s *Server) Handler() http.Handler {
 		s.health(func(n Node, _ time.Duration) bool { return s.drainable(r.Context(), n) })(w, r)
 	})
 	mux.HandleFunc("GET /live", func(http.ResponseWriter, *http.Request) {}) // must not wait for anything that mysqld or a disk can delay
-	mux.Handle("GET /v1/status", gzhttp.GzipHandler(s.serveJSON(s.currentStatus)))
-	mux.Handle("GET /v1/events", gzhttp.GzipHandler(s.serveJSON(func(http.Header, *http.Request) (any, error) {
+	pages := http.NewServeMux()
+	mux.Handle("/", s.unlessStopped(pages))
+	pages.Handle("GET /v1/status", gzhttp.GzipHandler(s.serveJSON(s.currentStatus)))
+	pages.Handle("GET /v1/events", gzhttp.GzipHandler(s.serveJSON(func(http.Header, *http.Request) (any, error) {
 		all := s.cfg.Events()
 		all.Events = slices.Clone(all.Events)
 		for i, e := range all.Events {
@@ -114,12 +119,21 @@ func (s *Server) Handler() http.Handler {
 		}
 		return all, nil
 	})))
-	mux.HandleFunc("GET /metrics", s.requireToken(s.cfg.Metrics.ServeHTTP))
-	mux.Handle("GET /{$}", gzhttp.GzipHandler(s.requireToken(pageFile("index.html"))))
+	pages.HandleFunc("GET /metrics", s.requireToken(s.cfg.Metrics.ServeHTTP))
+	pages.Handle("GET /{$}", gzhttp.GzipHandler(s.requireToken(pageFile("index.html"))))
 	for _, name := range pageParts {
-		mux.Handle("GET /page/"+name, gzhttp.GzipHandler(s.requireToken(pageFile(name))))
+		pages.Handle("GET /page/"+name, gzhttp.GzipHandler(s.requireToken(pageFile(name))))
 	}
 	return mux
+}
+
+// unlessStopped serves what no load balancer depends on, until that panics.
+func (s *Server) unlessStopped(pages http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if !s.cfg.Pages.Call(func() { pages.ServeHTTP(w, r) }) {
+			http.Error(w, "stopped after a panic: see the agent's log", http.StatusServiceUnavailable)
+		}
+	}
 }
 
 // health serves a health check. Load balancers read the result from the status code.
@@ -263,7 +277,8 @@ func (c *statusCache) get(ctx context.Context, maxWait time.Duration) (api.Statu
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
 			defer cancel()
-			now, err := c.fetch(ctx)
+			var now api.Status
+			err := contain.Err(ctx, func() (err error) { now, err = c.fetch(ctx); return err })()
 			c.mu.Lock()
 			c.now, c.err, c.at, c.pending = now, err, time.Now(), nil
 			c.mu.Unlock()

@@ -53,6 +53,10 @@ type Config struct {
 	InMaintenance func() bool
 	// Alone reports whether this node is the only member that could be the primary.
 	Alone func() bool
+	// AwaitsLease, if set, reports whether a primary that was found writable may stay so while the agent asks for a lease.
+	// An agent that keeps crashing would otherwise close the server at each start, and never get as far as opening one.
+	// That is as safe as the agent being down, because no promise about rows depends on a lease.
+	AwaitsLease func() bool
 	// Trigger makes the node send a report to the coordinator at once.
 	Trigger func()
 
@@ -81,6 +85,8 @@ type Fence struct {
 	disconnects atomic.Uint64 // how often clients were disconnected
 	// unfinished is true while fencing has begun, and the server is neither read-only nor killed.
 	unfinished atomic.Bool
+	// unleased is true while the server is left writable because of AwaitsLease.
+	unleased atomic.Bool
 	// served is true if this agent made the server writable as a primary, and has not fenced it since.
 	served atomic.Bool
 
@@ -156,6 +162,7 @@ func (f *Fence) Disarm(gen uint64) {
 		f.gen = 0
 		f.disarms++
 		f.unfinished.Store(false)
+		f.unleased.Store(false)
 		f.served.Store(false)
 	}
 }
@@ -172,6 +179,8 @@ func (f *Fence) Run(ctx context.Context) error {
 			switch {
 			case f.cfg.InMaintenance():
 				left = Tick
+			case left == 0 && f.LeaveWritable():
+				left = Tick
 			case left == 0:
 				if !f.unfinished.Load() {
 					f.log.Warn("mysqld may be writable without a valid lease: fencing", "epoch", epoch)
@@ -180,7 +189,7 @@ func (f *Fence) Run(ctx context.Context) error {
 					wait.Sleep(ctx, Tick)
 				}
 				continue
-			case f.unfinished.Swap(false) && f.tokens.Now().PrimaryEpoch == epoch: // the lease was renewed before the server became read-only
+			case f.resumes() && f.tokens.Now().PrimaryEpoch == epoch: // the lease was renewed before the server became read-only
 				f.NotifyOpened(f.lease.Deadline())
 				f.Lead(epoch)
 			}
@@ -195,6 +204,24 @@ func (f *Fence) Run(ctx context.Context) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// LeaveWritable reports whether a primary without a lease is not fenced yet. It gets no virtual IP meanwhile.
+func (f *Fence) LeaveWritable() bool {
+	stored := f.tokens.Now()
+	stillPrimary := stored.Role == lease.RolePrimary && f.NewestEpoch() <= stored.PrimaryEpoch
+	if f.cfg.AwaitsLease == nil || !stillPrimary || !f.cfg.AwaitsLease() {
+		return false
+	}
+	f.NotifyClosed(false)
+	f.unleased.Store(true)
+	return true
+}
+
+// resumes reports, once, that the server has remained writable after its clients were routed away.
+func (f *Fence) resumes() bool {
+	unfinished, unleased := f.unfinished.Swap(false), f.unleased.Swap(false)
+	return unfinished || unleased
 }
 
 // Enforce removes the virtual IP and makes the server read-only. If that fails and MustKill returns true, it

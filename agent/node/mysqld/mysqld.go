@@ -36,6 +36,8 @@ type AgentLog interface {
 	Feed(ctx context.Context) error // has the server receive what only the log has
 	// Skip has the server apply what the log has apart from set, and moves the log's files aside.
 	Skip(ctx context.Context, set gtid.Set) error
+	// SealDamaged is like SealReplica, but also seals a node whose log is damaged.
+	SealDamaged(ctx context.Context) (mysqlctl.Position, error)
 	ProbeDue() bool
 	// Probe tests that the server can fetch from the log. It interrupts replication, so no order may run meanwhile.
 	Probe(ctx context.Context) error

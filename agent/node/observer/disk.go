@@ -41,7 +41,7 @@ func (o *Observer) RunDiskProbes(ctx context.Context) error {
 			continue
 		}
 		o.mu.Lock()
-		busy := !requested && o.disk == nil && !o.status.Executed.Equal(executed)
+		busy := !requested && o.disk == nil && !o.speed.suspect() && !o.status.Executed.Equal(executed)
 		executed = o.status.Executed
 		o.mu.Unlock()
 		if busy && o.clock.Boottime()-probed < busyProbeEvery && o.md.Monitor.SyncTime() > 0 {
@@ -53,10 +53,12 @@ func (o *Observer) RunDiskProbes(ctx context.Context) error {
 		cancel()
 		problem := diskProblem(err)
 		o.mu.Lock()
+		ended := o.clock.Boottime()
+		o.speed.add(ended, ended-probed)
 		before := o.disk
 		o.disk, o.probedAt = problem, probed
 		if before == nil {
-			o.diskAt = o.clock.Boottime()
+			o.diskAt = ended
 		}
 		o.mu.Unlock()
 		changed := (before == nil) != (problem == nil) || before != nil && before.Code != problem.Code

@@ -114,6 +114,7 @@ type Observer struct {
 	disabledEvents int   // disabled scheduled events
 	acked          int64 // commits acknowledged so far
 	unwritable     unwritableTimer
+	speed          diskSpeed
 	ackedAt        time.Duration // when acked last grew, or no commit was waiting
 	noTx           int64         // unacknowledged commits when semi-sync was last configured; -1 until read
 	recount        time.Duration // polls that began before this time do not set noTx

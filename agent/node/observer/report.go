@@ -253,6 +253,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 	if o.probedAt > 0 {
 		r.DiskProbeAge = max(now-o.probedAt, 1)
 	}
+	o.speed.fill(&r)
 	if o.disk != nil {
 		problem := *o.disk
 		problem.For = now - max(o.diskAt, o.resumed)

@@ -74,6 +74,14 @@ func Open(cfg Config) *Tracker {
 	return t
 }
 
+// NoteHandOver saves what an agent saves when it exits, for one that has died. mysqld is about to acknowledge in its place.
+func NoteHandOver(cfg Config, st mysqlctl.Status) {
+	t := Open(cfg)
+	st.ReplicaAckWanted = true
+	t.Observe(cfg.Epoch, 0, st)
+	t.save(true)
+}
+
 func (t *Tracker) doubt(why string) {
 	t.cfg.Log.Warn("mysqld may lack transactions that it has acknowledged: no failover relies on it until the primary has answered",
 		"why", why)

@@ -237,9 +237,9 @@ func TestForecast(t *testing.T) {
 		{"no acker", func(s *raftfsm.State, _ *api.Status) { s.K = 0 }, Outlook{Next: []string{"n2", "n3"}, Restart: true}, Outlook{Not: "commits wait for no replica"}},
 		{"an acker is silent", func(_ *raftfsm.State, st *api.Status) {
 			st.Nodes[2].Agent, st.Nodes[2].TakeoverSeconds, st.Nodes[2].TakeoverNot = "down", nil, "is silent"
-			st.Nodes = append(st.Nodes, api.NodeStatus{Name: "w1", Agent: "up", Raft: "voter"}, api.NodeStatus{Name: "w2", Agent: "up", Raft: "voter"})
+			st.Nodes = append(st.Nodes, api.NodeStatus{ID: "d", Name: "w1", Agent: "up", Raft: "voter"}, api.NodeStatus{ID: "e", Name: "w2", Agent: "up", Raft: "voter"})
 		}, Outlook{Next: []string{"n2"}}, Outlook{Not: "2 of the ackers (n2, n3) must answer, but only 1 did"}},
-		{"the votes would not do", func(_ *raftfsm.State, st *api.Status) { st.Nodes[2].Agent = "down" }, Outlook{Next: []string{"n2", "n3"}}, Outlook{Not: "1 of 3 voting agents"}},
+		{"the votes would not do", func(_ *raftfsm.State, st *api.Status) { st.Nodes[2].Agent = "down" }, Outlook{Next: []string{"n2"}}, Outlook{Not: "1 of 3 voting agents"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := settledCluster(t)
