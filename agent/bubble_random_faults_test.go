@@ -21,6 +21,8 @@ func serves(host *bubbleHost) bool {
 
 var faults = []randomStep{
 	{"kill the agent", 3, nil, (*history).killAgent},
+	{"crash the agent under systemd", 2, nil, (*history).crash},
+	{"crash all agents repeatedly", 1, nil, func(h *history, _ *bubbleHost) { h.crashLoop(h.crash) }},
 	{"kill mysqld", 3, hasServer, (*history).killMysqld},
 	{"get mysqld stuck in its stack trace", 1, serves, func(_ *history, host *bubbleHost) { host.db.Abort(time.Hour) }},
 	{"cut the power", 4, nil, (*history).cutPower},
@@ -44,6 +46,7 @@ var faults = []randomStep{
 func scenarios() []randomStep {
 	return []randomStep{
 		{"strand the last rows", 7, nil, (*history).strandRows},
+		{"leave the cluster alone", 1, nil, (*history).staysOK},
 		{"overload the appliers", 1, nil, (*history).overload},
 		{"measure an outage", 4, nil, func(h *history, _ *bubbleHost) { h.measure(pick(h, deadlines...)) }},
 	}
@@ -101,6 +104,7 @@ func (h *history) cutPowerWithPrimary(host *bubbleHost) {
 func (h *history) cutOneWay(host *bubbleHost) {
 	other := pick(h, h.members...)
 	h.note("%s does not reach %s", host.name, other.name)
+	h.hidden = true
 	h.net.Cut(func(from, to string) bool { return from == host.ip && to == other.ip })
 }
 
@@ -178,6 +182,7 @@ var survivedFaults = []randomStep{
 	{"reboot", 4, nil, (*history).reboot},
 	{"kill mysqld", 1, hasServer, (*history).killMysqld},
 	{"kill and start the agent", 1, nil, func(h *history, host *bubbleHost) { h.killAgent(host); h.boot(host) }},
+	{"crash and start the agent", 1, nil, func(h *history, host *bubbleHost) { h.crash(host); h.boot(host) }},
 	{"restart the agent", 1, nil, (*history).restartAgent},
 }
 
@@ -270,6 +275,7 @@ func (h *history) overload(*bubbleHost) {
 }
 
 func (h *history) heal() {
+	h.hidden = false
 	h.net.Cut(nil)
 	for _, host := range h.members {
 		h.disks[host].repair()

@@ -74,6 +74,9 @@ type history struct {
 	writing context.Context // ends when the clients stop
 	written atomic.Int64    // how many rows the clients have tried to write
 
+	lastStep time.Duration // when the last step ended
+	hidden   bool          // a fault is in place that no agent can see before the primary is lost
+
 	tokens    map[*bubbleHost][]raftfsm.Token // those that each agent has reported, in order
 	primaries map[uint64]raftfsm.NodeID       // by epoch
 }
@@ -129,6 +132,9 @@ func (h *history) play() {
 		// Short pauses let faults overlap, and long ones let the cluster react.
 		longest := pick(h, 10*time.Second, time.Second, 150*time.Millisecond)
 		h.pass(time.Duration(h.random.Int64N(int64(longest))))
+		if h.random.IntN(2) == 0 {
+			h.checkForecast()
+		}
 	}
 }
 
@@ -152,6 +158,7 @@ func (h *history) take(step randomStep, host *bubbleHost) {
 	if step.needs == nil || step.needs(host) {
 		h.note("%s: %s", host.name, step.name)
 		step.take(h, host)
+		h.lastStep = h.now()
 	}
 }
 

@@ -28,13 +28,14 @@ import (
 
 // bubble is a cluster in a synctest bubble.
 type bubble struct {
-	t     *testing.T
-	began time.Time
-	net   *wiretest.Network
-	dir   string
-	log   safeBuffer
-	db    *nodetest.Group
-	hosts []*bubbleHost
+	t       *testing.T
+	began   time.Time
+	net     *wiretest.Network
+	dir     string
+	log     safeBuffer
+	db      *nodetest.Group
+	hosts   []*bubbleHost
+	wrapLog func(slog.Handler) slog.Handler // may be nil
 
 	mu     sync.Mutex
 	onStep func(h *bubbleHost, step string)
@@ -128,7 +129,10 @@ func (h *bubbleHost) start() {
 	b := h.b
 	b.t.Helper()
 	log := slog.New(slog.NewTextHandler(&b.log, &slog.HandlerOptions{Level: logLevel()}))
-	a, err := New(h.cfg, log.With("node", h.name), "test")
+	if log = log.With("node", h.name); b.wrapLog != nil {
+		log = slog.New(b.wrapLog(log.Handler()))
+	}
+	a, err := New(h.cfg, log, "test")
 	if err != nil {
 		b.t.Fatalf("New: %v", err)
 	}

@@ -16,6 +16,7 @@ import (
 	"ha/internal/fsutil"
 	"ha/internal/history"
 	"ha/internal/settings"
+	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -46,8 +47,8 @@ type ClusterRecord struct {
 	Archived gtid.Set `json:"archived,omitzero"`
 	// Ended, if set, says that the cluster went on without this store.
 	Ended string `json:"ended,omitempty"`
-	// HostZone, in a manifest, describes the time zone of the donor's host, if its server has time_zone=SYSTEM.
-	HostZone string `json:"host_zone,omitempty"`
+	// Server, in a manifest, is how the donor's server was running. It is missing before release 0.5.0.
+	Server *mysqlctl.Behaviour `json:"server,omitempty"`
 }
 
 // RecordOf describes a cluster as it is now.

@@ -292,9 +292,7 @@ func (d *Donor) makeCopy(ctx context.Context, s *xtra.Sender, req api.BackupRequ
 	if now := d.clusterRecord().Line.Current(); now.ID != before.Line.Current().ID {
 		return coded.Failed("the copy may belong to either of two histories, because the cluster's current one %s", now.Origin()).WithHint("take the backup again")
 	}
-	if before.HostZone, err = d.hostZone(ctx, m.Began); err != nil {
-		return err
-	}
+	before.Server = d.behaviour(ctx, m)
 	if m.ClusterRecord, err = json.Marshal(before); err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func Inherit(dir string, c *raftfsm.Command) error {
 }
 
 // writeOrigin records where the restored data leave their history.
-func (r *Restore) writeOrigin(m *Restored) (err error) {
+func (r *Restore) writeOrigin(ctx context.Context, m *Restored) (err error) {
 	o := origin{Parent: r.chosen.Line, History: history.History{Cause: history.Restore, RestoredTo: r.restoredTo(m), Beside: r.beside, Replaces: r.replaces}}
 	// The parent leads to these data only if any of its backups would give the same rows and GTIDs.
 	if m.Unlogged == nil && m.Abandoned == "" && len(m.Without) == 0 && (m.Set.State() != nil || m.Set.Contains(r.executed)) {
@@ -59,7 +59,7 @@ func (r *Restore) writeOrigin(m *Restored) (err error) {
 	if m.Reached {
 		o.History.RestoredBefore = r.Until.Transaction()
 	}
-	record := r.catalog.records[r.chosen.Cluster]
+	record := r.inheritedRecord(ctx, m)
 	if record.Format != 0 {
 		policy := record.Policy.ForNewHosts()
 		o.Policy = &policy

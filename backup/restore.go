@@ -295,7 +295,7 @@ func (r *Restore) run(ctx context.Context, m *Restored, progress func(Progress))
 	if err := r.stripServer(m); err != nil {
 		return err
 	}
-	if err := r.mark(m); err != nil {
+	if err := r.mark(ctx, m); err != nil {
 		return coded.Failed("write the marker file into the restored data: %w", err)
 	}
 	if err := xtra.Sync(r.data()); err != nil {
@@ -402,6 +402,9 @@ func (r *Restore) openStage(ctx context.Context, server *mysqlctl.Server, m *Res
 	if err == nil && !r.Member && last {
 		m.UnknownEvents, err = saveEventStates(ctx, server.Events)
 	}
+	if err == nil && last && !r.temporary() {
+		err = r.checkZoneTables(ctx, server.Monitor)
+	}
 	if err == nil && (!r.Member || !last) {
 		err = server.Cloner.ForgetCluster(ctx)
 	}
@@ -421,14 +424,14 @@ func (r *Restore) temporaryServer(ctx context.Context, m *Restored) (*mysqlctl.S
 			return nil, err
 		}
 	}
-	c := r.catalog.records[r.chosen.Cluster].withTableOptions(r.Server)
+	c := r.catalog.records[r.chosen.Cluster].withTableOptions(r.Server, &m.Manifest)
 	c.ServerID, c.ServerIDIsDefault = mysqlctl.ReplayServerID, false
 	c.DataOptions = m.fixedOptions
 	return temporary.New(c, r.data(), filepath.Join(r.dir(), "mysqld.log"), r.suffix(), r.Log, ring.Options...), ring.Install(r.data())
 }
 
 // mark writes the marker file that tells the agent whether the restored data belongs to the original cluster or to a new one.
-func (r *Restore) mark(m *Restored) error {
+func (r *Restore) mark(ctx context.Context, m *Restored) error {
 	if err := datadir.PersistReadOnly(r.data()); err != nil { // the server must be read-only even if it is started without an agent
 		return err
 	}
@@ -443,7 +446,7 @@ func (r *Restore) mark(m *Restored) error {
 				return err
 			}
 		}
-	} else if err := r.writeOrigin(m); err != nil {
+	} else if err := r.writeOrigin(ctx, m); err != nil {
 		return err
 	}
 	return r.writeMarker(name, text+"\n", 0o644)

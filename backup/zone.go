@@ -14,48 +14,39 @@ import (
 	"ha/xtra"
 )
 
-// describeZone returns a zone's offsets in January and July of a year. Unlike its name, they are the same on all systems.
-func describeZone(zone *time.Location, year int) string {
-	january := time.Date(year, time.January, 15, 12, 0, 0, 0, zone).Format("-07:00")
-	july := time.Date(year, time.July, 15, 12, 0, 0, 0, zone).Format("-07:00")
-	if january == july {
-		return january
-	}
-	return january + " in January and " + july + " in July"
-}
-
-// hostZone returns the value of [ClusterRecord.HostZone] for a backup that began at the given time.
-func (d *Donor) hostZone(ctx context.Context, began time.Time) (string, error) {
-	live, err := d.live(ctx)
-	if err != nil {
-		return "", err
-	}
-	defer live.Connections.Close()
-	zone, err := live.Monitor.ReadVariable(ctx, "time_zone")
-	if err != nil || zone != mysqlctl.SystemZone {
-		return "", err
-	}
-	return describeZone(time.Local, began.UTC().Year()), nil
-}
+const zoneRemedy = "give this host the original's zone with `timedatectl set-timezone`, or set default_time_zone in its my.cnf to an offset such as +00:00"
 
 // checkZone refuses to replace a cluster on a host whose zone would give the application other times. For a copy, it
 // only warns.
 func (r *Restore) checkZone(ctx context.Context, m xtra.Manifest, local *time.Location) error {
-	then := decodeRecord(m.ClusterRecord).HostZone
-	now := describeZone(local, m.Began.UTC().Year())
-	if then == "" || then == now {
+	original := decodeRecord(m.ClusterRecord).Server
+	now := mysqlctl.DescribeZone(local, m.Began.UTC().Year())
+	if original == nil || original.HostZone == "" || original.HostZone == now {
 		return nil
 	}
-	key := config.OptionPrefix + mysqlctl.ZoneOption
-	setSince := r.catalog.records[r.chosen.Cluster].Settings[settings.Hosts][key]
-	if mysqlctl.NamesZone(setSince) || mysqlctl.HasZoneOption(ctx, r.Server) {
+	setSince := r.catalog.records[r.chosen.Cluster].Settings[settings.Hosts][config.OptionPrefix+mysqlctl.ZoneOption]
+	if mysqlctl.NamesZone(setSince) || mysqlctl.NamesZone(r.hostOptions(ctx)[mysqlctl.ZoneOption]) {
 		return nil
 	}
-	change := fmt.Sprintf("NOW() would change: the original server had the time zone of its host (%s), and this host has %s", then, now)
-	const remedy = "give this host the original's zone with `timedatectl set-timezone`, or set default_time_zone in its my.cnf to the zone that you want"
+	change := fmt.Sprintf("NOW() would change: the original server had the time zone of its host (%s, %s), and this host has %s",
+		original.HostZoneName, original.HostZone, now)
 	if r.Replace != nil {
-		return coded.Refused(coded.CodeSettingsDiffer, "%s", change).WithHint(remedy)
+		return coded.Refused(coded.CodeSettingsDiffer, "%s", change).WithHint(zoneRemedy)
 	}
-	r.note("warning: " + change + "; " + remedy)
+	r.note("warning: " + change + "; " + zoneRemedy)
 	return nil
+}
+
+// checkZoneTables refuses restored data on which this host's mysqld would not start, because they lack its named zone.
+func (r *Restore) checkZoneTables(ctx context.Context, restored *mysqlctl.Monitor) error {
+	zone := r.hostOptions(ctx)[mysqlctl.ZoneOption]
+	if !mysqlctl.NamesZone(zone) {
+		return nil
+	}
+	known, err := restored.KnowsZone(ctx, zone)
+	if err != nil || known {
+		return err
+	}
+	return coded.Refused(coded.CodeSettingsDiffer, "mysqld would not start with default_time_zone=%s, which the restored time zone tables lack", zone).
+		WithHint("remove that option from this host, or give it an offset such as +00:00")
 }

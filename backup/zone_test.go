@@ -22,7 +22,7 @@ func TestRestoreInAnotherZone(t *testing.T) {
 		}
 		return l
 	}
-	berlin := describeZone(zone("Europe/Berlin"), 2026)
+	berlin := mysqlctl.DescribeZone(zone("Europe/Berlin"), 2026)
 	for _, c := range []struct {
 		name, recorded, host string
 		hostOption, setSince string
@@ -37,7 +37,7 @@ func TestRestoreInAnotherZone(t *testing.T) {
 		{name: "cluster has named a zone since", recorded: berlin, host: "UTC", setSince: "+01:00"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			record, err := json.Marshal(ClusterRecord{Format: recordFormat, HostZone: c.recorded})
+			record, err := json.Marshal(ClusterRecord{Format: recordFormat, Server: &mysqlctl.Behaviour{HostZone: c.recorded}})
 			if err != nil {
 				t.Fatal(err)
 			}

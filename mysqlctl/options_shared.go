@@ -260,8 +260,23 @@ func (s *Server) ApplyOption(ctx context.Context, name string) error {
 		if err := s.setOption(ctx, name, value); err != nil {
 			return err
 		}
+		if value == "DEFAULT" && s.hasValueFromStart(ctx, name) {
+			return ErrStaticVariable
+		}
 	}
 	return nil
+}
+
+// hasValueFromStart reports whether a variable has the value that mysqld's command line gave it. For some variables, such
+// as the time zone, that is what DEFAULT means until the next start.
+func (s *Server) hasValueFromStart(ctx context.Context, name string) bool {
+	line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.Process.PID())) // empty if mysqld has exited
+	started := option.Parse(strings.Split(string(line), "\x00"))
+	if !started.Has(name) {
+		return false
+	}
+	now, err := s.RunningValue(ctx, started[name])
+	return err != nil || SameOptionValue(now, started.Text(name))
 }
 
 // RunningValue returns the value of an option's variable. If that is known to match the option, or if the agent

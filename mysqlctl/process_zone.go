@@ -26,12 +26,6 @@ const withoutZone = "--default-time-zone=" + SystemZone
 // NamesZone reports whether a value of [ZoneOption] is independent of the host.
 func NamesZone(value string) bool { return value != "" && !strings.EqualFold(value, SystemZone) }
 
-// HasZoneOption reports whether a server's options are known to name a time zone.
-func HasZoneOption(ctx context.Context, c Config) bool {
-	options, err := configured(ctx, c)
-	return err == nil && NamesZone(options.Text(ZoneOption))
-}
-
 // LacksZone reports whether a start has failed because the data lack the named time zone.
 func LacksZone(failure error) bool {
 	return errors.Is(failure, ErrExited) && strings.Contains(failure.Error(), "unknown default time zone")

@@ -156,12 +156,21 @@ func EnforcedAcks(r *Report) int {
 // configured, or has completed commits without any.
 func (d ackPlanner) recordActualK(p *NodeView) bool {
 	fewer := d.acksDiffer(p) && EnforcedAcks(p.Report) < d.s.K
-	if d.s.K == 0 || !fewer && p.Report.Unacked == 0 {
+	if d.s.K == 0 || !fewer && p.Report.Unacked == 0 || !d.reportedSinceAckOrders(p) {
 		return false
 	}
+	k, why := 0, "mysqld completed commits without waiting for acknowledgements"
+	if p.Report.Unacked == 0 {
+		k, why = EnforcedAcks(p.Report), "mysqld waits for fewer acknowledgements than ha configured"
+	}
+	d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, K: k, Why: why})
+	return true
+}
+
+// reportedSinceAckOrders reports whether the primary's report is newer than the orders that change its wait count, and
+// than an acknowledged barrier, which proves that the ackers also hold all earlier commits.
+func (d *facts) reportedSinceAckOrders(p *NodeView) bool {
 	for _, op := range []Op{OpSetAcks, OpPromote, OpBarrier} {
-		// Trust only a report that is newer than these orders: they change the wait count, and an acknowledged
-		// barrier proves that the ackers also hold all earlier commits.
 		o := p.lastOrder(op)
 		if o == nil || op == OpBarrier && okAnswer(o) == nil {
 			continue
@@ -171,12 +180,14 @@ func (d ackPlanner) recordActualK(p *NodeView) bool {
 			return false
 		}
 	}
-	k, why := 0, "mysqld completed commits without waiting for acknowledgements"
-	if p.Report.Unacked == 0 {
-		k, why = EnforcedAcks(p.Report), "mysqld waits for fewer acknowledgements than ha configured"
-	}
-	d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, K: k, Why: why})
 	return true
+}
+
+// foundAsync reports whether someone has let the primary commit without acknowledgements, although the state says that
+// it waits for them. An operator does that if no agent can run.
+func (d *facts) foundAsync(p *NodeView) bool {
+	r := p.Report
+	return d.s.K > 0 && r != nil && r.FoundAsync && r.Token.Epoch == d.s.Epoch && d.reportedSinceAckOrders(p)
 }
 
 // lostAckAfter is how long a commit may wait, with enough ackers attached, before its acknowledgement is

@@ -298,6 +298,9 @@ func (d failoverPlanner) committedUnacked() bool {
 	if DecodeCause(d.s.Cause, d.s.Why) == CauseAnswered || r != nil && r.Token.Epoch == d.s.Epoch && (reportsUnacked(r) || d.s.outsiderAcknowledges(r)) {
 		return true
 	}
+	if d.foundAsync(d.v.Node(d.s.Primary)) {
+		return true
+	}
 	left := 0
 	for _, a := range d.s.Ackers {
 		if HasProblem(d.v.Node(a.Node).Report, coded.CodeLeftFirst) {

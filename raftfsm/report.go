@@ -80,6 +80,9 @@ type Report struct {
 	// Unacked counts the commits that MySQL has completed without acknowledgement since the agent last enabled
 	// semi-sync on this server.
 	Unacked uint64 `json:"unacked,omitempty"`
+	// FoundAsync is true if the agent has seen the server accept writes without semi-sync since it last configured that.
+	// It stays true when the server is fenced or crashes.
+	FoundAsync bool `json:"found_async,omitempty"`
 	// Attached lists the server_uuids of the semi-sync replicas that are connected to this server.
 	Attached []string `json:"attached,omitempty"`
 	// Dumps lists the server_uuids of all replicas that are connected to this server (Binlog Dump threads).

@@ -53,7 +53,7 @@ func (svc *Service) newJob(cfg *config.Config, credentials *s3.Credentials, line
 			target.Store = safe.Stores[0]
 		}
 		j.archiver = binlogs.NewArchiver(svc.Env, svc.admin, target)
-		schedule.Archiving = j.archiver.Location
+		schedule.Archiving, schedule.TableVariables = j.archiver.Location, svc.tableVariables
 	}
 	if j.archiver != nil && j.storeErr == nil && len(j.stores) > 0 {
 		j.point = newRecoveryPoint(cfg, safe, j.archiver, svc.Log)
@@ -61,6 +61,13 @@ func (svc *Service) newJob(cfg *config.Config, credentials *s3.Credentials, line
 	}
 	j.scheduler = scheduler.NewService(schedule, svc.ID, svc.Cluster, svc.Streams, svc.Log)
 	return j
+}
+
+func (svc *Service) tableVariables(ctx context.Context) map[string]string {
+	ctx, cancel := context.WithTimeout(ctx, backup.RecordEvery)
+	defer cancel()
+	values, _ := svc.admin.Monitor.TableVariables(ctx) // none while mysqld is down
+	return values
 }
 
 // ready fails if the job must not write to its store now.

@@ -179,7 +179,11 @@ func (svc *Service) try(ctx context.Context, s *raftfsm.State, section settings.
 		err = objects.Write(ctx, store.Objects(), p.Object, []byte(s.Cluster))
 	}
 	if err != nil {
-		return nil, coded.Refused(coded.CodeBackupFailed, "nothing was changed, because %s cannot use the store: %w", svc.Config.Name, err).WithHint("%s", coded.From(err).Hint)
+		hint := coded.From(err).Hint
+		if _, isDir := store.(backup.Dir); isDir && errors.Is(err, fs.ErrNotExist) {
+			hint = "create the directory, on a file system that every data host has mounted, and run the command again"
+		}
+		return nil, coded.Refused(coded.CodeBackupFailed, "nothing was changed, because %s cannot use the store: %w", svc.Config.Name, err).WithHint("%s", hint)
 	}
 	if err := objects.Write(ctx, store.Objects(), p.Object, []byte(s.Cluster)); err != nil {
 		return nil, coded.Refused(coded.CodeBackupFailed, "nothing was changed, because the store does not let %s overwrite an object: %w", svc.Config.Name, err).

@@ -37,6 +37,9 @@ func (n *Node) takeOverMysqld(ctx context.Context) {
 	role := stored.Role
 	epoch, left := n.lease.Remaining()
 	st, err := n.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
+	if err == nil {
+		n.obs.NoteAsync(&st) // no poll would see that once the server is fenced
+	}
 	if err == nil && !st.ReadOnly && role == lease.RolePrimary && n.cfg.OnlyMember != nil && n.cfg.OnlyMember() && !n.inMaintenance() {
 		n.lease.Grant(stored.PrimaryEpoch, n.cfg.Clock.Boottime(), raftfsm.DefaultPolicy().Lease) // it is its own coordinator
 		epoch, left = n.lease.Remaining()

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -29,7 +30,10 @@ type needs struct {
 }
 
 // events are the last times at which something happened that calls for a new backup.
-type events struct{ unlogged, repaired, badLogs time.Time }
+type events struct {
+	unlogged, repaired, badLogs time.Time
+	tableVariables              string // their present values
+}
 
 // recheckEvery is how often the stores are listed although nothing has happened.
 const recheckEvery = 5 * time.Minute
@@ -38,7 +42,11 @@ const misdatedReason = "commits or backups are dated in the future, so a restore
 
 // find returns the reasons why an extra backup is needed. It ignores listing errors, which the scheduler reports separately.
 func (n *needs) find(ctx context.Context, cfg *Config, store backup.Store) []string {
-	now := events{cfg.Unlogged(), cfg.Repaired(), n.badLogs}
+	var variables map[string]string
+	if cfg.TableVariables != nil {
+		variables = cfg.TableVariables(ctx)
+	}
+	now := events{cfg.Unlogged(), cfg.Repaired(), n.badLogs, fmt.Sprint(variables)}
 	if now == n.events && time.Since(n.checked) < recheckEvery && (cfg.Stuck == nil || !cfg.Stuck()) {
 		return nil
 	}
@@ -49,6 +57,7 @@ func (n *needs) find(ctx context.Context, cfg *Config, store backup.Store) []str
 	c := from.Read(ctx)
 	own := backup.Own(c.Stored, cfg.history().Cluster)
 	reasons := append(missingBackupReasons(c.Stored, cfg.history(), now), missingKeyReasons(own, cfg.Recipients)...)
+	reasons = append(reasons, changedVariableReasons(own, variables)...)
 	if len(reasons) == 0 && c.Unread == nil {
 		if len(own) == 0 && n.hadBackup {
 			reasons = append(reasons, "the cluster's backups have disappeared from "+store.String())
@@ -120,6 +129,22 @@ func missingBackupReasons(all []backup.Stored, h history.History, last events) (
 		return b.History().ID == h.ID || b.History().ID == "" && !b.Began.Before(h.Began)
 	}) {
 		reasons = append(reasons, "there is no backup yet of the history that "+h.Origin())
+	}
+	return reasons
+}
+
+// changedVariableReasons returns a reason for each variable that shapes tables and has changed since the last backup.
+// Later logs would be replayed with its former value.
+func changedVariableReasons(own []backup.Stored, now map[string]string) (reasons []string) {
+	if len(own) == 0 {
+		return nil
+	}
+	last := slices.MaxFunc(own, func(a, b backup.Stored) int { return a.Began.Compare(b.Began) })
+	then := last.TableVariables()
+	for _, name := range slices.Sorted(maps.Keys(then)) {
+		if value, known := now[name]; known && value != then[name] {
+			reasons = append(reasons, fmt.Sprintf("%s has changed from %q to %q since the last backup", name, then[name], value))
+		}
 	}
 	return reasons
 }

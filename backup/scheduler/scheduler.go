@@ -68,6 +68,8 @@ type Config struct {
 	Unlogged func() time.Time
 	// Repaired returns when a replica whose rows differed was last repaired, or a time long ago if that never happened.
 	Repaired func() time.Time
+	// TableVariables, if set, returns the running values of the variables that shape tables, or nil if they are unknown.
+	TableVariables func(context.Context) map[string]string
 	// WithLock calls run while holding the cluster-wide backup lock.
 	WithLock func(ctx context.Context, run func(context.Context) error) error
 	// Donor returns an error if no node can be backed up now.

@@ -45,6 +45,8 @@ type Job struct {
 	Changed   func()
 	Ready     func() error
 	Clock     schedule.Clock
+
+	TableVariables func(context.Context) map[string]string
 }
 
 // oneAtATime keeps the jobs of one agent from taking or testing backups at the same time, because they share the
@@ -81,7 +83,7 @@ func NewService(job Job, id raftfsm.NodeID, cluster Cluster, streams *http.Clien
 	svc.scheduler = New(Config{Plan: plan, Keep: svc.Config.Backup.KeepFor(), Verify: svc.Config.Backup.VerifyEvery(), Dir: svc.Config.Backup.To, Store: store,
 		Archive: svc.Config.Archive.Dir, Safe: job.Safe, Archiving: job.Archiving, Stuck: job.Stuck, Changed: job.Changed, Ready: job.Ready,
 		Last: svc.lastBackup, Took: svc.recordBackup, WithLock: svc.withLock, Take: svc.takeBackup, Try: svc.tryBackup, Log: svc.Log,
-		Clock: job.Clock, ChecksumsOnly: svc.checksumsOnly, Throttle: c.Backup.Rate(), Recipients: c.Backup.Recipients,
+		Clock: job.Clock, TableVariables: job.TableVariables, ChecksumsOnly: svc.checksumsOnly, Throttle: c.Backup.Rate(), Recipients: c.Backup.Recipients,
 		Donor: func(ctx context.Context) error {
 			_, _, err := svc.bestDonor(ctx, "")
 			return err

@@ -13,7 +13,8 @@ import (
 )
 
 func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
-	if !r.ReadOnly && !r.SuperReadOnly {
+	fromItsOwnEpoch := r.LeaseEpoch > 0 && r.LeaseEpoch < b.State.Epoch // the last report of a primary whose host was lost
+	if !r.ReadOnly && !r.SuperReadOnly && !fromItsOwnEpoch {
 		b.issue(api.Critical, coded.CodeWritable, m.Name, "",
 			"%s is not the primary and its mysqld is writable", m.Name)
 	}

@@ -117,6 +117,7 @@ type Observer struct {
 	speed          diskSpeed
 	ackedAt        time.Duration // when acked last grew, or no commit was waiting
 	noTx           int64         // unacknowledged commits when semi-sync was last configured; -1 until read
+	foundAsync     bool          // see raftfsm.Report.FoundAsync
 	recount        time.Duration // polls that began before this time do not set noTx
 	slowAt         time.Duration // when the accounts and the cluster ID were last read; 0 if never
 	stale          bool          // an order may have changed the accounts or the cluster ID
@@ -176,8 +177,19 @@ func (o *Observer) Invalidate() {
 func (o *Observer) ResetUnacked(now time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.noTx, o.recount = -1, now
+	o.noTx, o.recount, o.foundAsync = -1, now, false
 	o.accounts, o.cluster = nil, ""
+}
+
+// NoteAsync records a status that was read before the polls began. See [raftfsm.Report.FoundAsync].
+func (o *Observer) NoteAsync(st *mysqlctl.Status) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.foundAsync = o.foundAsync || commitsWithoutAcks(st)
+}
+
+func commitsWithoutAcks(st *mysqlctl.Status) bool {
+	return !st.ReadOnly && !st.SuperReadOnly && !st.Source.On
 }
 
 // Refresh is called after the agent has changed mysqld. Reports count as stale until the next poll, which also rereads
@@ -259,6 +271,9 @@ func (o *Observer) poll(ctx context.Context) {
 		}
 		if o.noTx < 0 && began >= o.recount {
 			o.noTx = st.Source.NoTx
+		}
+		if began > o.recount && commitsWithoutAcks(&st) {
+			o.foundAsync = true
 		}
 	}
 	every := RefreshEvery

@@ -1,0 +1,76 @@
+// This file checks the status against what then happens.
+
+package agent
+
+import (
+	"slices"
+	"time"
+
+	"ha/internal/api"
+)
+
+// status returns the coordinator's status, or the zero value.
+func (h *history) status() (st api.Status) {
+	if c, _ := h.coordinator(); c != nil {
+		st, _ = c.conn.CoordinatorStatus(h.t.Context())
+	}
+	return st
+}
+
+// pollAge is how much older than a report its facts can be: an idle agent polls once a second, and waits as long again
+// before it calls a mysqld hung.
+const pollAge = 2 * time.Second
+
+// forecastSlack covers the election of a coordinator, the promotion and the clients' pauses.
+const forecastSlack = 3 * time.Second
+
+// checkForecast takes the primary's host away if the status is ok, by evidence that is newer than the last step.
+func (h *history) checkForecast() {
+	st := h.status()
+	stale := func(c api.Claim) bool { return h.now()-time.Duration(c.AgeMS)*time.Millisecond-pollAge <= h.lastStep }
+	if st.Health != api.HealthOK || slices.ContainsFunc(st.Claims, stale) || st.Request != nil || h.hidden {
+		return
+	}
+	forecast, old := st.Verdict.HostDies, h.writableHost()
+	if old == nil || old.name != st.Primary {
+		h.t.Fatalf("%v: the status is ok with the primary %s, which is not writable", h.now(), st.Primary)
+	}
+	if forecast.Not != "" {
+		return // the cluster is set up without a failover
+	}
+	h.note("%s: lose the host, after which %v take over within %.1f s", old.name, forecast.Next, forecast.After)
+	lost := h.now()
+	h.cutPower(old)
+	limit := time.Duration(forecast.After*float64(time.Second)) + forecastSlack
+	confirmedSince := func() []ackedRow {
+		return slices.DeleteFunc(h.acked(lost), func(r ackedRow) bool { return r.on == old })
+	}
+	for h.now()-lost < limit && len(confirmedSince()) == 0 {
+		h.pass(100 * time.Millisecond)
+	}
+	rows := confirmedSince()
+	if len(rows) == 0 {
+		_, seen := h.healthy(0)
+		h.t.Fatalf("%v: the forecast was wrong: no row is confirmed after %v: %s", h.now(), limit, seen)
+	}
+	successor := rows[0].on
+	able := func(n api.NodeStatus) bool { return n.Name == successor.name && n.TakeoverSeconds != nil }
+	if !slices.ContainsFunc(st.Nodes, able) {
+		h.t.Fatalf("%v: the forecast was wrong: %s has taken over", h.now(), successor.name)
+	}
+	h.checkRows(successor)
+}
+
+// staysOK checks that a cluster without faults is never anything but ok.
+func (h *history) staysOK(*bubbleHost) {
+	h.calm()
+	for range 30 {
+		if h.random.IntN(3) == 0 {
+			h.burst()
+		}
+		h.pass(time.Duration(h.random.Int64N(int64(400 * time.Millisecond))))
+		if st := h.status(); st.Health != api.HealthOK {
+			h.t.Fatalf("%v: a false alarm: %s: %+v %+v", h.now(), st.Health, st.Claims, st.Issues)
+		}
+	}
+}

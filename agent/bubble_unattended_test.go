@@ -1,0 +1,212 @@
+// This file checks that the database outlives its agents.
+
+package agent
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ha/agent/node/nodetest"
+	"ha/agent/unattended"
+	"ha/internal/api"
+	"ha/internal/coded"
+	"ha/internal/config"
+	"ha/raftfsm"
+)
+
+//ha:file none=test idle
+
+// crash kills an agent, and does what its systemd unit then does.
+func (h *history) crash(host *bubbleHost) {
+	if !host.alive() {
+		return
+	}
+	h.killAgent(host)
+	host.join()
+	if host.db == nil {
+		return
+	}
+	h.must(h.disks[host].Restore())
+	ctx, cancel := context.WithTimeout(h.t.Context(), time.Second)
+	defer cancel()
+	md := nodetest.Parts(host.db.ForAgent(ctx.Done()))
+	if st, err := md.Monitor.Status(ctx); err == nil {
+		done, err := unattended.HandOverTo(ctx, &host.cfg, md, st, slog.New(slog.DiscardHandler))
+		h.note("%s: %s %v", host.name, done, err)
+	}
+	h.must(h.disks[host].CutOff())
+}
+
+// crashLoop kills all agents a second after each start, for longer than a lease.
+func (h *history) crashLoop(crash func(*bubbleHost)) {
+	for range 8 {
+		for _, host := range h.members {
+			crash(host)
+		}
+		h.pass(200 * time.Millisecond)
+		for _, host := range h.members {
+			h.boot(host)
+		}
+		h.pass(time.Second)
+	}
+}
+
+var agentCrashes = []deadline{
+	{"all agents keep crashing under systemd", 2 * time.Second, false, func(h *history, _ *bubbleHost) { h.crashLoop(h.crash) }},
+	{"all agents keep crashing, and nothing hands over for them", 4 * time.Second, false, func(h *history, _ *bubbleHost) { h.crashLoop(h.killAgent) }},
+	{"all agents crash and stay down", time.Second, true, func(h *history, _ *bubbleHost) {
+		for _, host := range h.members {
+			h.crash(host)
+		}
+		h.pass(20 * time.Second)
+	}},
+}
+
+func TestBubbleAgentsCrash(t *testing.T) {
+	for seed := range 4 {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			inHistory(t, seed, clusterShapes[seed/2], func(h *history) {
+				h.set("availability", "strict")
+				for _, d := range agentCrashes {
+					h.pass(20 * time.Second) // the earlier crashes no longer count
+					h.t.Logf("%s: %v", d.name, h.measure(d))
+				}
+				h.calm()
+				h.strandRows(nil)
+			})
+		})
+	}
+}
+
+func TestBubbleSealedReplicaGetsNoHandOver(t *testing.T) {
+	inHistory(t, 1, clusterShapes[0], func(h *history) {
+		primary, s := h.calm()
+		replica := h.membersExcept(primary)[0]
+		h.net.Isolate(replica.ip) // no coordinator repairs it
+		seal := raftfsm.Order{Op: raftfsm.OpSeal, To: replica.env.ID, Token: replica.env.LastReport().Token}
+		seal.Token.Step++
+		if a := replica.env.Node().Execute(h.t.Context(), seal); !a.OK {
+			h.t.Fatalf("epoch %d: %+v", s.Epoch, a)
+		}
+		h.crash(replica)
+		replica.db.View(func(s *nodetest.State) {
+			if s.Receiving || s.Ack {
+				h.t.Errorf("the sealed server receives: %v, and acknowledges: %v", s.Receiving, s.Ack)
+			}
+		})
+	})
+}
+
+// After the last resort of the incident page, the primary has confirmed rows that no replica has.
+func TestBubbleAgentsReturnAfterTheLastResort(t *testing.T) {
+	for seed := range 4 {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			inHistory(t, seed, clusterShapes[0], func(h *history) {
+				primary, _ := h.calm()
+				for _, host := range h.members {
+					h.killAgent(host)
+				}
+				h.pass(10 * time.Second)
+				h.net.Isolate(primary.ip)
+				h.must(nodetest.Parts(primary.db).Primary.ConfigureSource(h.t.Context(), 0))
+				released := h.now()
+				h.pass(5 * time.Second)
+				if len(h.acked(released)) == 0 {
+					h.t.Fatal("commits still wait")
+				}
+				for _, host := range h.members {
+					host.db.Set(func(s *nodetest.State) { s.ReceiveLag = 8 * time.Second })
+					h.boot(host)
+				}
+				h.net.Cut(nil)
+				if seed >= 2 { // the agents have only a moment to notice
+					h.within(10*time.Second, "the primary reports", func() (bool, string) {
+						return slices.ContainsFunc(h.status().Nodes, func(n api.NodeStatus) bool { return n.Name == primary.name && n.Agent == "up" }), ""
+					})
+					h.cutPower(primary)
+				}
+				h.pass(10 * time.Second)
+			})
+		})
+	}
+}
+
+func TestBubbleAllowDataLossCoversALostLog(t *testing.T) {
+	for seed := range 2 {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			inHistory(t, seed, clusterShapes[0], func(h *history) {
+				primary, _ := h.calm()
+				h.stop() // so that nothing is really lost
+				h.pass(time.Second)
+				h.cutPower(primary)
+				for _, host := range h.membersExcept(primary) {
+					damaging(deleteLogFiles)(h, host)
+				}
+				h.pass(20 * time.Second)
+				if st := h.status(); st.Health != api.HealthNoPrimary || !strings.Contains(fmt.Sprint(st.Issues), "--allow-data-loss") {
+					h.t.Fatalf("%s: %+v", st.Health, st.Issues)
+				}
+				if !h.ask(func(ctx context.Context, c *bubbleHost) error {
+					_, err := c.conn.Coordinator.Failover(ctx, api.Ask{AllowLoss: true})
+					return err
+				}) {
+					h.t.Fatal("the failover is refused")
+				}
+				h.within(30*time.Second, "a replica takes over", func() (bool, string) { return h.writableHost() != nil, fmt.Sprint(h.status().Issues) })
+				if _, s := h.coordinator(); !s.History[len(s.History)-2].Lossy {
+					h.t.Error("the failover counts as complete")
+				}
+				h.writing, h.stop = context.WithCancel(context.Background())
+				for _, host := range h.servers() {
+					h.load.Go(func() { h.writeUntil(h.writing, host, randomWritePause) })
+				}
+			})
+		})
+	}
+}
+
+// panickingLog panics when notifications log a failure.
+type panickingLog struct{ slog.Handler }
+
+func (p panickingLog) Handle(ctx context.Context, r slog.Record) error {
+	if strings.Contains(r.Message, "notification") {
+		panic("a bug in notifications")
+	}
+	return p.Handler.Handle(ctx, r)
+}
+
+func TestBubblePanicStopsOnlyItsPart(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.wrapLog = func(h slog.Handler) slog.Handler { return panickingLog{h} }
+		for _, join := range [][]string{nil, {hostIP(1)}, {hostIP(1)}} {
+			h := b.dataHost(join...)
+			h.cfg.Notify = config.Notify{Command: config.Hook{"/bin/false"}}
+			h.start()
+		}
+		b.clients()
+		b.within(time.Minute, "the cluster is well", b.isHealthy)
+		_, before := b.coordinator()
+		b.primaryOf(&before).db.Crash()
+		b.within(time.Minute, "the panic is an issue", func() (bool, string) {
+			c, s := b.coordinator()
+			if c == nil || s.Epoch == before.Epoch {
+				return false, "no failover"
+			}
+			st, _ := c.conn.CoordinatorStatus(b.t.Context())
+			named := func(i api.Issue) bool {
+				return i.Code == coded.CodeProblem && strings.Contains(i.Text, "a bug in notifications")
+			}
+			return st.Health == api.HealthDegraded && slices.ContainsFunc(st.Issues, named), fmt.Sprint(st.Issues)
+		})
+		for _, h := range b.hosts {
+			if isClosed(h.done) {
+				b.t.Errorf("the agent on %s has ended: %v", h.name, h.err)
+			}
+		}
+	})
+}
