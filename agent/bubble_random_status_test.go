@@ -54,8 +54,7 @@ func (h *history) checkForecast() {
 		h.t.Fatalf("%v: the forecast was wrong: no row is confirmed after %v: %s", h.now(), limit, seen)
 	}
 	successor := rows[0].on
-	able := func(n api.NodeStatus) bool { return n.Name == successor.name && n.TakeoverSeconds != nil }
-	if !slices.ContainsFunc(st.Nodes, able) {
+	if !slices.Contains(forecast.Next, successor.name) {
 		h.t.Fatalf("%v: the forecast was wrong: %s has taken over", h.now(), successor.name)
 	}
 	h.checkRows(successor)

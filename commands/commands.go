@@ -164,7 +164,7 @@ func printError(w io.Writer, err error, code int) {
 		fmt.Fprintln(w, withProgram(err.Error())+word)
 	}
 	if e.Hint != "" {
-		fmt.Fprintf(w, "    %s\n", e.Hint)
+		fmt.Fprintf(w, "    %s\n", strings.ReplaceAll(e.Hint, "\n", "\n    "))
 	}
 }
 

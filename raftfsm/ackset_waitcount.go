@@ -118,7 +118,7 @@ func (d *facts) holdsLease(p *NodeView) bool {
 // only after it has received the whole transaction.
 func (d *facts) stalled() bool {
 	p := d.v.Node(d.s.Primary).Report
-	if p == nil || p.Waiting == 0 {
+	if p == nil || p.Waiting == 0 || p.WaitingFor < p.SlowCommitTime() { // mysqld sends its log no faster than it writes it
 		return false
 	}
 	waits := p.WaitingFor

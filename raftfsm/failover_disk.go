@@ -93,13 +93,25 @@ func (d failoverPlanner) probedWithin(id NodeID, limit time.Duration) bool {
 
 const (
 	// SlowSync is the sync time from which a disk can be slow, if another host's is slowSyncRatio times as fast.
-	SlowSync      = 15 * time.Millisecond
-	slowSyncRatio = 10
+	SlowSync      = 20 * time.Millisecond
+	slowSyncRatio = 5
 	// verySlowSync is the sync time from which any disk is slow.
 	verySlowSync = 250 * time.Millisecond
 	// slowDiskAfter lets a burst pass, and lets the other hosts notice if the cause has struck them too.
 	slowDiskAfter = 15 * time.Second
 )
+
+// syncsPerCommit is how many syncs a commit may have to wait for on a slow disk, with those of other commits and of
+// InnoDB's flushing.
+const syncsPerCommit = 40
+
+// SlowCommitTime returns how long a commit may take because the server's disk is slow, or 0 if that is not slow.
+func (r *Report) SlowCommitTime() time.Duration {
+	if r.DiskSync < SlowSync {
+		return 0
+	}
+	return syncsPerCommit * r.DiskSync
+}
 
 // SlowPrimaryDisk reports whether the primary's disk delays its commits, and returns a member that could take over
 // with a much faster one, if any. That causes no failover, because the load may be what slows the disk.

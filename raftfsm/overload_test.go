@@ -1,10 +1,12 @@
 package raftfsm
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -102,5 +104,45 @@ func TestWaitingSwitchoverYieldsToStalledCommits(t *testing.T) {
 	p.apply(Command{Kind: CmdRequest, Request: &Request{Kind: RequestSwitchover, Target: "b", Timeout: time.Hour}})
 	if p.apply(Decide(p.m.State, p.v).Commit[0]); !lowersK(Decide(p.m.State, p.v)) {
 		t.Errorf("commits go on waiting; the request is %+v", p.m.State.Request)
+	}
+}
+
+func TestSlowDiskKeepsCommitsAcknowledged(t *testing.T) {
+	p := twoAcknowledge(t)
+	a := p.v.Node("a").Report
+	a.DiskSync, a.Waiting, a.WaitingFor = 500*time.Millisecond, 1, p.m.State.Policy.AckStalled
+	if lowersK(Decide(p.m.State, p.v)) {
+		t.Error("the ackers are blamed for the primary's disk")
+	}
+	if a.WaitingFor = a.SlowCommitTime(); !lowersK(Decide(p.m.State, p.v)) {
+		t.Error("commits wait without a limit")
+	}
+}
+
+func TestSwitchoverLeavesASlowDisk(t *testing.T) {
+	for _, c := range []struct {
+		slowFor             time.Duration
+		endBlockers, goesOn bool
+	}{{time.Minute, true, true}, {time.Minute, false, false}, {0, true, false}} {
+		p := twoAcknowledge(t)
+		p.apply(Command{Kind: CmdRequest, Request: &Request{Kind: RequestSwitchover, Target: "b", Timeout: time.Hour, EndBlockers: c.endBlockers}})
+		p.apply(Command{Kind: CmdRevoke, Epoch: p.m.State.Epoch, Why: "switchover to b", Cause: CauseSwitchover})
+		s, primary := p.m.State, p.v.Node("a")
+		primary.Report.DiskSlowFor = c.slowFor
+		seal := Order{To: "a", Op: OpSeal, Gentle: true, Token: Token{Epoch: s.Epoch, Index: s.AuthIndex, Step: 1}}
+		primary.Orders = []OrderView{{Order: seal, Answer: &Answer{Code: coded.CodeBlocked}, Age: time.Second}}
+		if d := Decide(s, p.v); (len(d.Do) > 0) != c.goesOn || (len(d.Commit) > 0) == c.goesOn {
+			t.Errorf("%+v: %+v", c, d)
+		}
+	}
+}
+
+func TestFullAgentDiskIsNotPreferred(t *testing.T) {
+	p := twoAcknowledge(t)
+	p.v.Node("b").Report.Problems = []Problem{{Code: coded.CodeRaftDisk}}
+	d := newDecider(&p.m.State, &p.v).failover
+	seals, _ := d.sealsWithout(nil)
+	if order := ids(d.candidates(seals, requirement{gtid.Set{}}, false)); !slices.Equal(order, []NodeID{"c", "b"}) {
+		t.Errorf("the candidates are %v", order)
 	}
 }

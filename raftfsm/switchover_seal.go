@@ -18,6 +18,8 @@ func (d switchoverPlanner) sealPrimaryGently() (sealed *Answer, done bool) {
 		switch {
 		case okAnswer(last) != nil:
 			return last.Answer, false
+		case last.Answer != nil && d.leavesSlowDisk(r):
+			return nil, false // continue as a failover, which does not wait for the commits under way
 		case last.Answer != nil && last.Answer.Code != coded.CodeUnreachable && last.Answer.Code != coded.CodeStaleToken:
 			d.commit(Command{Kind: CmdResume, Epoch: d.s.Epoch, Why: last.Answer.Err})
 			return nil, true
@@ -36,6 +38,13 @@ func (d switchoverPlanner) sealPrimaryGently() (sealed *Answer, done bool) {
 	d.explainFor(d.s.Primary, "is being made read-only to hand over to %s", to)
 	d.recheck(retryStep)
 	return nil, true
+}
+
+// leavesSlowDisk reports whether a switchover that may end sessions is away from a slow disk. Ending them does not help
+// there, because a commit cannot be interrupted.
+func (d switchoverPlanner) leavesSlowDisk(r *Request) bool {
+	p := d.v.Node(d.s.Primary).Report
+	return r.Kind == RequestSwitchover && r.EndBlockers && p != nil && p.DiskSlowFor >= slowDiskAfter && d.closable()
 }
 
 // levelAwaits is the feature level from which a new primary waits until it has executed the transactions in

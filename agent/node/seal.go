@@ -35,8 +35,6 @@ const (
 	// switchoverReadOnlyTimeout limits each attempt to make the primary read-only in a switchover: before and after
 	// the blocking sessions are killed. New writes queue meanwhile.
 	switchoverReadOnlyTimeout = 300 * time.Millisecond
-	// syncsToFinishCommits is how many syncs of the disk the commits under way may need.
-	syncsToFinishCommits = 40
 	// awaitTimeout is how long the target of a switchover may take to receive and apply the
 	// old primary's last transactions.
 	awaitTimeout = time.Second
@@ -267,7 +265,7 @@ func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *ra
 	e.declined = o.Token
 	why := cmp.Or(blocking, err.Error())
 	if sync := e.obs.LastReport().DiskSync; sync >= raftfsm.SlowSync {
-		why += fmt.Sprintf("; a sync of its disk takes %d ms, and `ha failover` does not wait for that", sync.Milliseconds())
+		why += fmt.Sprintf("; a sync of its disk takes %d ms", sync.Milliseconds())
 	}
 	return coded.Refused(coded.CodeBlocked, "mysqld did not become read-only within %s: %s", limit.Round(time.Millisecond), why)
 }
@@ -275,12 +273,10 @@ func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *ra
 // switchoverLimit returns how long a switchover waits for the primary to become read-only. On a slow disk, the commits
 // under way need longer to end. The lease is not renewed meanwhile, and must last until writes have resumed.
 func (e *executor) switchoverLimit() time.Duration {
-	limit := min(e.slow.Stretch(switchoverReadOnlyTimeout), readOnlyTimeout)
-	if sync := e.obs.LastReport().DiskSync; sync >= raftfsm.SlowSync {
-		_, leaseLeft := e.lease.Remaining()
-		limit = max(limit, min(syncsToFinishCommits*sync, leaseLeft-readOnlyTimeout))
-	}
-	return limit
+	usual := min(e.slow.Stretch(switchoverReadOnlyTimeout), readOnlyTimeout)
+	report := e.obs.LastReport()
+	_, leaseLeft := e.lease.Remaining()
+	return max(usual, min(report.SlowCommitTime(), leaseLeft-readOnlyTimeout))
 }
 
 func (e *executor) fenceWithin(ctx context.Context, d time.Duration) error {

@@ -12,7 +12,7 @@ import (
 const describeTimeout = 3 * time.Second
 
 // HangAdvice is what to do about commits that wait while no agent can start.
-const HangAdvice = "run `ha agent --hand-over` on a replica's host, and see \"Commits hang\" in docs/guides/incident.md"
+const HangAdvice = "run `ha agent --hand-over` on a replica's host, and see \"No agent answers\" in docs/guides/incident.md"
 
 // Describe says what happens to the commits of this host's server, or returns "" if it cannot log in to one.
 func Describe(ctx context.Context, cfg *config.Config) string {

@@ -39,6 +39,10 @@ func (h *Host) unitFile() (out []finding) {
 		out = append(out, finding{code: coded.CodeUnit, text: file + " lacks RuntimeDirectoryPreserve=yes: whenever the agent restarts, it loses its lease, and its server stops being the primary",
 			do: "add that line under [Service], then: systemctl daemon-reload"})
 	}
+	if !strings.Contains(set["ExecStopPost"], "--hand-over") && !h.Config.Witness {
+		out = append(out, finding{code: coded.CodeUnit, text: file + " lacks the ExecStopPost line with --hand-over: if all agents crash and stay down, commits hang",
+			do: "copy that line from deploy/systemd/ha.service, then: systemctl daemon-reload"})
+	}
 	if len(h.enabledUnits("ha.service")) > 0 && len(h.enabledUnits("ha-step-down.service")) == 0 {
 		out = append(out, finding{code: coded.CodeNoStepDown, text: "ha-step-down.service is not enabled: when this host is shut down as the primary, systemd stops mysqld before another node has taken over"})
 	}

@@ -257,7 +257,9 @@ func (b *statusBuilder) ackIssues() {
 		b.issue(api.Critical, coded.CodeStrayAcker, b.primary.Name, "",
 			"%s acknowledges commits of %s but is not a member: ha keeps killing its connection, because a failover would lose any commit that only this server has received", raftfsm.ServerText(uuid), b.primary.Name)
 	}
-	if commitsWait(b.report) {
+	_, slowDisk := raftfsm.SlowPrimaryDisk(s, b.View)
+	waitForDisk := slowDisk && attached >= s.K && b.report.WaitingFor < b.report.SlowCommitTime()
+	if commitsWait(b.report) && !waitForDisk {
 		b.issue(api.Critical, coded.CodeWritesWait, b.primary.Name, "",
 			"%s on %s for acknowledgements, the oldest for %s",
 			Plural(b.report.Waiting, "commit waits", "commits wait"), b.primary.Name, seconds(b.report.WaitingFor))

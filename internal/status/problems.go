@@ -71,7 +71,11 @@ func (b *statusBuilder) slowDiskIssue() {
 	}
 	next := "check the load and the limits of the disk of " + b.primary.Name
 	if faster != "" {
-		next = "run `ha switchover --to " + b.name(faster) + "`, then " + next
+		command := "ha switchover --to " + b.name(faster)
+		if b.report.SlowCommitTime() > b.State.Policy.Lease { // the primary cannot wait for its commits
+			command += " --end-blockers"
+		}
+		next = "run `" + command + "`, then " + next
 	}
 	b.issue(api.Warning, coded.CodeSlowDisk, b.primary.Name, next,
 		"a sync of the disk of %s takes %d ms, and every commit waits for several", b.primary.Name, b.report.DiskSync.Milliseconds())

@@ -13,8 +13,8 @@ const speedWindow = 2*busyProbeEvery + 2*ProbeEvery
 // diskSpeed keeps the durations of the recent probes of the disk.
 type diskSpeed struct {
 	probes    []timedProbe
-	median    time.Duration
-	slowSince time.Duration // 0 while the median is not slow
+	usual     time.Duration // the mean without the slowest tenth, because a throttled disk lets some syncs pass at once
+	slowSince time.Duration // 0 while that is not slow
 }
 
 type timedProbe struct{ ended, took time.Duration }
@@ -27,9 +27,14 @@ func (d *diskSpeed) add(ended, took time.Duration) {
 		sorted = append(sorted, p.took)
 	}
 	slices.Sort(sorted)
-	d.median = sorted[(len(sorted)-1)/2]
+	sorted = sorted[:max(len(sorted)*9/10, 1)]
+	var total time.Duration
+	for _, took := range sorted {
+		total += took
+	}
+	d.usual = total / time.Duration(len(sorted))
 	switch {
-	case d.median < raftfsm.SlowSync:
+	case d.usual < raftfsm.SlowSync:
 		d.slowSince = 0
 	case d.slowSince == 0:
 		d.slowSince = ended
@@ -42,7 +47,7 @@ func (d *diskSpeed) suspect() bool {
 }
 
 func (d *diskSpeed) fill(r *raftfsm.Report) {
-	r.DiskSync = d.median
+	r.DiskSync = d.usual
 	if d.slowSince > 0 {
 		r.DiskSlowFor = d.probes[len(d.probes)-1].ended - d.slowSince
 	}
