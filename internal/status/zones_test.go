@@ -35,7 +35,7 @@ func TestZoneOutlooks(t *testing.T) {
 			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeTablespace, Text: "app/t.ibd is missing"}}
 		}, api.HealthOK, coded.CodeTablespace, []string{"false true", "true"}},
 		{"a local acker", "aab", func(*Input) {}, api.HealthDegraded, coded.CodeOneZone, []string{"false true [] see the issues", "true"}},
-		{"the policy is off", "aab", func(in *Input) { in.State.Policy.SpreadZones = false }, api.HealthOK, "", []string{"false true [] " + enableSpread, "true"}},
+		{"the policy is off", "aab", func(in *Input) { in.State.Policy.SpreadZones = false }, api.HealthOK, "", []string{"false true [] " + "ha config set spread_zones=true", "true"}},
 		{"a node without a zone", "a b", onlyN3Acknowledges, api.HealthOK, "", []string{"false false [] set zone in the configuration of n2", "false"}},
 		{"a primary without a zone", " ab", func(*Input) {}, api.HealthDegraded, coded.CodeOneZone, []string{"false true [] set zone", "false true"}},
 		{"only a witness in the other zone", "aab", func(in *Input) {
