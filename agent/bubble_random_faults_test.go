@@ -22,7 +22,7 @@ func serves(host *bubbleHost) bool {
 var faults = []randomStep{
 	{"kill the agent", 3, nil, (*history).killAgent},
 	{"crash the agent under systemd", 2, nil, (*history).crash},
-	{"crash all agents repeatedly", 1, nil, func(h *history, _ *bubbleHost) { h.crashLoop(h.crash) }},
+	{"crash all agents repeatedly", 1, nil, func(h *history, _ *bubbleHost) { h.crashLoop(h.crashAll) }},
 	{"kill mysqld", 3, hasServer, (*history).killMysqld},
 	{"get mysqld stuck in its stack trace", 1, serves, func(_ *history, host *bubbleHost) { host.db.Abort(time.Hour) }},
 	{"cut the power", 4, nil, (*history).cutPower},

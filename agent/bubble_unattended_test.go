@@ -23,16 +23,39 @@ import (
 
 // crash kills an agent, and does what its systemd unit then does.
 func (h *history) crash(host *bubbleHost) {
-	if !host.alive() {
-		return
+	if host.alive() {
+		h.killAgent(host)
+		h.handOver(host)
 	}
-	h.killAgent(host)
+}
+
+// crashAll lets commits meet the moment in which no one acknowledges.
+func (h *history) crashAll() {
+	h.killAll()
+	h.burst()
+	h.pass(50 * time.Millisecond)
+	primary := h.writableHost()
+	for _, host := range h.membersExcept(primary) {
+		h.handOver(host)
+	}
+	if primary != nil {
+		h.handOver(primary)
+	}
+}
+
+func (h *history) killAll() {
+	for _, host := range h.members {
+		h.killAgent(host)
+	}
+}
+
+func (h *history) handOver(host *bubbleHost) {
 	host.join()
-	if host.db == nil {
+	if host.db == nil || host.lostPower {
 		return
 	}
 	h.must(h.disks[host].Restore())
-	ctx, cancel := context.WithTimeout(h.t.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(h.t.Context(), 3*time.Second)
 	defer cancel()
 	md := nodetest.Parts(host.db.ForAgent(ctx.Done()))
 	if st, err := md.Monitor.Status(ctx); err == nil {
@@ -43,26 +66,20 @@ func (h *history) crash(host *bubbleHost) {
 }
 
 // crashLoop kills all agents a second after each start, for longer than a lease.
-func (h *history) crashLoop(crash func(*bubbleHost)) {
+func (h *history) crashLoop(crashAll func()) {
 	for range 8 {
-		for _, host := range h.members {
-			crash(host)
-		}
+		crashAll()
 		h.pass(200 * time.Millisecond)
-		for _, host := range h.members {
-			h.boot(host)
-		}
+		h.bootAll(h.members)
 		h.pass(time.Second)
 	}
 }
 
 var agentCrashes = []deadline{
-	{"all agents keep crashing under systemd", 2 * time.Second, false, func(h *history, _ *bubbleHost) { h.crashLoop(h.crash) }},
-	{"all agents keep crashing, and nothing hands over for them", 4 * time.Second, false, func(h *history, _ *bubbleHost) { h.crashLoop(h.killAgent) }},
+	{"all agents keep crashing under systemd", 2 * time.Second, false, func(h *history, _ *bubbleHost) { h.crashLoop(h.crashAll) }},
+	{"all agents keep crashing, and nothing hands over for them", 4 * time.Second, false, func(h *history, _ *bubbleHost) { h.crashLoop(h.killAll) }},
 	{"all agents crash and stay down", time.Second, true, func(h *history, _ *bubbleHost) {
-		for _, host := range h.members {
-			h.crash(host)
-		}
+		h.crashAll()
 		h.pass(20 * time.Second)
 	}},
 }
@@ -104,36 +121,56 @@ func TestBubbleSealedReplicaGetsNoHandOver(t *testing.T) {
 
 // After the last resort of the incident page, the primary has confirmed rows that no replica has.
 func TestBubbleAgentsReturnAfterTheLastResort(t *testing.T) {
-	for seed := range 4 {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			inHistory(t, seed, clusterShapes[0], func(h *history) {
-				primary, _ := h.calm()
-				for _, host := range h.members {
-					h.killAgent(host)
-				}
-				h.pass(10 * time.Second)
-				h.net.Isolate(primary.ip)
-				h.must(nodetest.Parts(primary.db).Primary.ConfigureSource(h.t.Context(), 0))
-				released := h.now()
-				h.pass(5 * time.Second)
-				if len(h.acked(released)) == 0 {
-					h.t.Fatal("commits still wait")
-				}
-				for _, host := range h.members {
-					host.db.Set(func(s *nodetest.State) { s.ReceiveLag = 8 * time.Second })
-					h.boot(host)
-				}
-				h.net.Cut(nil)
-				if seed >= 2 { // the agents have only a moment to notice
-					h.within(10*time.Second, "the primary reports", func() (bool, string) {
-						return slices.ContainsFunc(h.status().Nodes, func(n api.NodeStatus) bool { return n.Name == primary.name && n.Agent == "up" }), ""
-					})
-					h.cutPower(primary)
-				}
-				h.pass(10 * time.Second)
+	for name, comeBack := range map[string]func(h *history, primary *bubbleHost){
+		"together": func(h *history, _ *bubbleHost) { h.bootAll(h.members) },
+		"and the primary's host is lost at once": func(h *history, primary *bubbleHost) {
+			h.bootAll(h.members)
+			h.within(10*time.Second, "the primary reports", func() (bool, string) {
+				return slices.ContainsFunc(h.status().Nodes, func(n api.NodeStatus) bool { return n.Name == primary.name && n.Agent == "up" }), ""
 			})
-		})
+			h.cutPower(primary)
+		},
+		"the primary's first, and twice": func(h *history, primary *bubbleHost) {
+			h.boot(primary)
+			h.pass(2 * time.Second)
+			h.restartAgent(primary)
+			h.killMysqld(primary)
+			h.pass(time.Second)
+			h.bootAll(h.membersExcept(primary))
+		},
+	} {
+		for seed := range 2 {
+			t.Run(fmt.Sprint(name, seed), func(t *testing.T) {
+				inHistory(t, seed, clusterShapes[0], func(h *history) {
+					primary := h.takeLastResort()
+					comeBack(h, primary)
+					h.pass(10 * time.Second)
+				})
+			})
+		}
 	}
+}
+
+func (h *history) bootAll(hosts []*bubbleHost) {
+	for _, host := range hosts {
+		h.boot(host)
+	}
+}
+
+func (h *history) takeLastResort() (primary *bubbleHost) {
+	primary, _ = h.calm()
+	h.killAll()
+	h.pass(10 * time.Second)
+	for _, host := range h.servers() {
+		host.db.Set(func(s *nodetest.State) { s.ReceiveLag = 8 * time.Second })
+	}
+	h.must(nodetest.Parts(primary.db).Primary.ConfigureSource(h.t.Context(), 0))
+	released := h.now()
+	h.pass(5 * time.Second)
+	if len(h.acked(released)) == 0 {
+		h.t.Fatal("commits still wait")
+	}
+	return primary
 }
 
 func TestBubbleAllowDataLossCoversALostLog(t *testing.T) {

@@ -125,6 +125,7 @@ func (a *Agent) build(c *node.Config, s raftfsm.State, db database) []component.
 		optional(addresses),
 		localdb.NewVariables(env, db.admin),
 		localdb.NewUpkeep(env, db.admin),
+		localdb.NewConnections(env, db.admin),
 		db.pending,
 		privileged.New(env, db.admin),
 		killedcommits.New(env, db.admin),

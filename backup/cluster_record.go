@@ -47,7 +47,8 @@ type ClusterRecord struct {
 	Archived gtid.Set `json:"archived,omitzero"`
 	// Ended, if set, says that the cluster went on without this store.
 	Ended string `json:"ended,omitempty"`
-	// Server, in a manifest, is how the donor's server was running. It is missing before release 0.5.0.
+	// Server is how the server of the backup's donor, or of the node that wrote the record, was running.
+	// It is missing before release 0.5.0.
 	Server *mysqlctl.Behaviour `json:"server,omitempty"`
 }
 

@@ -402,7 +402,7 @@ func (r *Restore) openStage(ctx context.Context, server *mysqlctl.Server, m *Res
 	if err == nil && !r.Member && last {
 		m.UnknownEvents, err = saveEventStates(ctx, server.Events)
 	}
-	if err == nil && last && !r.temporary() {
+	if err == nil && last && !r.Member && !r.temporary() { // a member gets the tables from its primary
 		err = r.checkZoneTables(ctx, server.Monitor)
 	}
 	if err == nil && (!r.Member || !last) {

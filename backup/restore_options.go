@@ -6,10 +6,12 @@ package backup
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"ha/internal/coded"
 	"ha/internal/config"
 	"ha/internal/settings"
 	"ha/mysqlctl"
@@ -65,39 +67,121 @@ func (r *Restore) hostOptions(ctx context.Context) map[string]string {
 	return values
 }
 
-// lackedOptions returns, as cluster-wide settings, the options that the donor had from its host and that this host lacks.
-func lackedOptions(backup ClusterRecord, host map[string]string) map[string]string {
-	lacked := map[string]string{}
-	if backup.Server == nil {
-		return lacked
+// lacked is what a host lacks of the options that the original had from its own host.
+type lacked struct {
+	settings map[string]string // those that can be cluster-wide, by key
+	myCnf    []string          // those that can only be in my.cnf, such as init_connect
+	setOnly  []string          // variables without an option
+}
+
+func lackedOptions(original ClusterRecord, host map[string]string) lacked {
+	out := lacked{settings: map[string]string{}}
+	if original.Server == nil {
+		return out
 	}
-	for name, value := range backup.Server.Options {
-		key, setting := config.OptionPrefix+name, cmp.Or(value, config.EmptyValue)
-		_, wasShared := backup.Settings[settings.Hosts][key] // the latest record says whether it still is
+	wanted := maps.Clone(original.Server.Options)
+	if charset := original.Server.Charset; changesCharset(charset, wanted, host) { // one of the pair is wrong without the other
+		wanted = merged(wanted, charset)
+		host = maps.Clone(host)
+		maps.DeleteFunc(host, func(name, _ string) bool { return charset[name] != "" })
+	}
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		key, setting := config.OptionPrefix+name, cmp.Or(wanted[name], config.EmptyValue)
+		_, wasShared := original.Settings[settings.Hosts][key]
 		_, refused := new(config.Config).SharedOptions(map[string]string{key: setting})
 		own, has := host[name]
-		same := has && mysqlctl.SameOptionValue(own, value)
-		if !wasShared && !same && refused == nil && variable.FixedDefault(name) == "" {
-			lacked[key] = setting
+		switch {
+		case wasShared, variable.FixedDefault(name) != "", has && mysqlctl.SameOptionValue(own, wanted[name]):
+		case variable.DefaultWithoutOption(name) != "":
+			out.setOnly = append(out.setOnly, name+"="+setting)
+		case refused == nil:
+			out.settings[key] = setting
+		case !has: // another value is the operator's choice
+			out.myCnf = append(out.myCnf, name+"="+setting)
 		}
 	}
-	return lacked
+	return out
+}
+
+// changesCharset reports whether the options of the original or of the host would give another character set or collation.
+func changesCharset(running, original, host map[string]string) bool {
+	for name, value := range running {
+		if host[name] != original[name] && !mysqlctl.SameOptionValue(host[name], value) {
+			return true
+		}
+	}
+	return false
+}
+
+// merged returns a new map with the entries of both. Those of second win.
+func merged[V any](first, second map[string]V) map[string]V {
+	all := map[string]V{}
+	maps.Copy(all, first)
+	maps.Copy(all, second)
+	return all
+}
+
+// lastServer returns the original's newest record that describes its server.
+func (r *Restore) lastServer(m *xtra.Manifest) ClusterRecord {
+	if latest := r.catalog.records[r.chosen.Cluster]; latest.Server != nil {
+		return latest
+	}
+	return decodeRecord(m.ClusterRecord)
+}
+
+// checkOptions names what the application would miss on this host. It refuses a replacement that lacks options which only
+// its my.cnf can have.
+func (r *Restore) checkOptions(ctx context.Context, m *xtra.Manifest) error {
+	missing := lackedOptions(r.lastServer(m), r.hostOptions(ctx))
+	if len(missing.setOnly) > 0 {
+		r.note("warning: the original had these variables, which you must set again with SET GLOBAL: " + strings.Join(missing.setOnly, ", "))
+	}
+	if len(missing.myCnf) == 0 {
+		return nil
+	}
+	problem := "the original had these options, which this host lacks and which cannot be cluster-wide: " + strings.Join(missing.myCnf, ", ")
+	return r.refuseReplacement(problem, "add each to [mysqld] in this host's my.cnf, with that value or the one that you want")
+}
+
+// refuseReplacement refuses a restore with --replace, because the application goes on with its data. A copy only gets a warning.
+func (r *Restore) refuseReplacement(problem, remedy string) error {
+	if r.Replace != nil {
+		return coded.Refused(coded.CodeSettingsDiffer, "%s", problem).WithHint("%s", remedy)
+	}
+	r.note("warning: " + problem + "; " + remedy)
+	return nil
+}
+
+// noteChangedTables warns if the logs after a backup may have been written with other options than it has.
+func (r *Restore) noteChangedTables(m *xtra.Manifest) {
+	then, latest := decodeRecord(m.ClusterRecord).Server, r.lastServer(m).Server
+	if then == nil || !r.ToEnd && r.Until.Time.IsZero() && r.Until.GTID.IsEmpty() {
+		return
+	}
+	for _, change := range ChangedVariables(then.TableVariables, latest.TableVariables) {
+		r.note("warning: " + change + " since this backup. If that was before the restore's end, check the tables that were created or altered after it")
+	}
+}
+
+// ChangedVariables describes each variable whose value is known and differs.
+func ChangedVariables(then, now map[string]string) (changes []string) {
+	for _, name := range slices.Sorted(maps.Keys(then)) {
+		if value, known := now[name]; known && value != then[name] {
+			changes = append(changes, fmt.Sprintf("%s has changed from %q to %q", name, then[name], value))
+		}
+	}
+	return changes
 }
 
 // inheritedRecord returns the original's latest record, with the options that this host lacks among its settings.
 func (r *Restore) inheritedRecord(ctx context.Context, m *Restored) ClusterRecord {
 	record := r.catalog.records[r.chosen.Cluster]
-	shared := record.Settings[settings.Hosts]
-	values := lackedOptions(decodeRecord(m.ClusterRecord), r.hostOptions(ctx))
-	maps.DeleteFunc(values, func(key, _ string) bool { return shared[key] != "" })
+	values := lackedOptions(r.lastServer(&m.Manifest), r.hostOptions(ctx)).settings
 	if len(values) == 0 {
 		return record
 	}
 	r.note("the new cluster gets these options of the original's hosts as cluster-wide settings: " + strings.Join(slices.Sorted(maps.Keys(values)), ", "))
-	maps.Copy(values, shared)
-	sections := map[string]map[string]string{}
-	maps.Copy(sections, record.Settings)
-	sections[settings.Hosts], record.Settings = values, sections
+	record.Settings = merged(record.Settings, map[string]map[string]string{settings.Hosts: merged(values, record.Settings[settings.Hosts])})
 	return record
 }
 

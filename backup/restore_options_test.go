@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -65,7 +66,7 @@ func TestRestoredServerGetsTheOptionsOfTheOriginal(t *testing.T) {
 			}
 		}
 		record := ClusterRecord{Settings: map[string]map[string]string{settings.Hosts: shared}, Server: &mysqlctl.Behaviour{Options: original}}
-		inherited := lackedOptions(record, host)
+		inherited := lackedOptions(record, host).settings
 		maps.Copy(inherited, shared)
 		options, err := new(config.Config).SharedOptions(inherited)
 		if err != nil {
@@ -77,5 +78,23 @@ func TestRestoredServerGetsTheOptionsOfTheOriginal(t *testing.T) {
 		if !maps.Equal(host, original) {
 			t.Errorf("seed %d: the restored server has %v, and the original had %v", seed, host, original)
 		}
+	}
+}
+
+func TestOptionsThatCannotSimplyTravel(t *testing.T) {
+	latin1 := map[string]string{"character_set_server": "latin1", "collation_server": "latin1_swedish_ci"}
+	original := ClusterRecord{Server: &mysqlctl.Behaviour{Charset: latin1, Options: map[string]string{
+		"character_set_server": "latin1", "init_connect": "SET NAMES latin1", "ft_stopword_file": "", "sql_select_limit": "1000"}}}
+	got := lackedOptions(original, map[string]string{"character_set_server": "utf8mb4", "collation_server": "utf8mb4_general_ci", "ft_stopword_file": "/own"})
+	want := lacked{
+		settings: map[string]string{"mysql.options.character_set_server": "latin1", "mysql.options.collation_server": "latin1_swedish_ci"},
+		myCnf:    []string{"init_connect=SET NAMES latin1"},
+		setOnly:  []string{"sql_select_limit=1000"},
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	if got := lackedOptions(ClusterRecord{Server: &mysqlctl.Behaviour{Charset: latin1}}, nil); len(got.settings) > 0 {
+		t.Errorf("two servers with their defaults: %+v", got)
 	}
 }

@@ -140,7 +140,7 @@ func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error
 	_, size, err := r.logsNeeded(ctx)
 	startsCluster := !r.Member && !r.temporary()
 	if err == nil && startsCluster {
-		err = r.checkZone(ctx, out.Manifest, time.Local)
+		err = cmp.Or(r.checkZone(ctx, out.Manifest, time.Local), r.checkOptions(ctx, &out.Manifest))
 	}
 	if err == nil && startsCluster {
 		err = r.checkOriginal(ctx)
@@ -148,6 +148,7 @@ func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error
 	if err != nil {
 		return out, 0, err
 	}
+	r.noteChangedTables(&out.Manifest)
 	for _, b := range p.Skipped {
 		r.note(b.Where + " is damaged: " + b.Damage + ": falling back to an earlier backup")
 	}

@@ -22,6 +22,8 @@ type Rivals struct {
 	problems []raftfsm.Problem
 }
 
+const howToRetire = " (see \"Two clusters are running\" in docs/guides/incident.md)"
+
 // signOfLife tells whether a cluster runs, without comparing its clock with this host's.
 type signOfLife struct {
 	at      time.Time // in its record
@@ -56,14 +58,14 @@ func (r *Rivals) observe(records []ClusterRecord, store string, own history.Hist
 		case other.Cluster == own.Cluster:
 		case other.Owns(own.Cluster):
 			r.add(name+" was restored from "+store+" to replace this one, so the rows written here are missing there",
-				"point the clients at that cluster, stop this one's agents and servers, and save the rows that only it has; "+
-					"to keep this cluster instead, stop that one, and give this one a new store with `ha backup config`")
+				"point the clients at that cluster, and retire this one"+howToRetire+
+					"; to keep this cluster instead, stop that one, and give this one a new store with `ha backup config`")
 		case runs && own.Owns(other.Cluster):
 			r.add(name+", which this one has replaced, runs again and may accept writes",
-				"stop the agents and servers of that cluster, make sure that no client uses it, and save the rows that only it has")
+				"point all clients at this cluster, and retire that one"+howToRetire)
 		case runs && slices.ContainsFunc(other.Replaces, own.Owns):
 			r.add(name+" was restored to replace the same cluster as this one, and may accept writes",
-				"decide which of the two the clients use, stop the agents and servers of the other, and save the rows that only it has")
+				"point all clients at one of the two, and retire the other"+howToRetire)
 		}
 	}
 }

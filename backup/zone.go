@@ -14,12 +14,12 @@ import (
 	"ha/xtra"
 )
 
-const zoneRemedy = "give this host the original's zone with `timedatectl set-timezone`, or set default_time_zone in its my.cnf to an offset such as +00:00"
+const zoneRemedy = "give this host the original's zone with `timedatectl set-timezone`, or, to accept other times, set default_time_zone in its my.cnf to an offset such as +00:00"
 
 // checkZone refuses to replace a cluster on a host whose zone would give the application other times. For a copy, it
 // only warns.
 func (r *Restore) checkZone(ctx context.Context, m xtra.Manifest, local *time.Location) error {
-	original := decodeRecord(m.ClusterRecord).Server
+	original := r.lastServer(&m).Server
 	now := mysqlctl.DescribeZone(local, m.Began.UTC().Year())
 	if original == nil || original.HostZone == "" || original.HostZone == now {
 		return nil
@@ -30,11 +30,7 @@ func (r *Restore) checkZone(ctx context.Context, m xtra.Manifest, local *time.Lo
 	}
 	change := fmt.Sprintf("NOW() would change: the original server had the time zone of its host (%s, %s), and this host has %s",
 		original.HostZoneName, original.HostZone, now)
-	if r.Replace != nil {
-		return coded.Refused(coded.CodeSettingsDiffer, "%s", change).WithHint(zoneRemedy)
-	}
-	r.note("warning: " + change + "; " + zoneRemedy)
-	return nil
+	return r.refuseReplacement(change, zoneRemedy)
 }
 
 // checkZoneTables refuses restored data on which this host's mysqld would not start, because they lack its named zone.

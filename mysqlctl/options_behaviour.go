@@ -19,6 +19,8 @@ type Behaviour struct {
 	Options map[string]string `json:"options,omitempty"`
 	// TableVariables are the running values of the variables that shape tables.
 	TableVariables map[string]string `json:"table_variables,omitempty"`
+	// Charset has the running values of character_set_server and collation_server. A package's my.cnf may set those.
+	Charset map[string]string `json:"charset,omitempty"`
 	// HostZone is set with time_zone=SYSTEM, in the form of [DescribeZone]. HostZoneName is only for messages.
 	HostZone     string `json:"host_zone,omitempty"`
 	HostZoneName string `json:"host_zone_name,omitempty"`
@@ -31,6 +33,9 @@ func (s *Server) Behaviour(ctx context.Context, year int) (b Behaviour, err erro
 	}
 	maps.DeleteFunc(b.Options, func(name, _ string) bool { return !variable.Travels(name) })
 	if b.TableVariables, err = s.Monitor.TableVariables(ctx); err != nil {
+		return b, err
+	}
+	if b.Charset, err = s.Monitor.KnownGlobals(ctx, "character_set_server", "collation_server"); err != nil {
 		return b, err
 	}
 	var zone string

@@ -38,3 +38,10 @@ func TestBehaviourAndRemovedZone(t *testing.T) {
 		t.Errorf("%+v, %v", b, err)
 	}
 }
+
+func TestConnectionUse(t *testing.T) {
+	s := mysqltest.Start(t, 1, func(c *mysqlctl.Config) { c.Options = append(c.Options, "--max-connections=77") })[0]
+	if use, err := s.Monitor.ConnectionUse(mysqltest.Ctx(t, time.Minute)); err != nil || use.Limit != 77 || use.Connected == 0 || use.Refused != 0 {
+		t.Errorf("%+v, %v", use, err)
+	}
+}

@@ -133,6 +133,9 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 		}
 		ask := Order{To: m.ID, Op: OpSeal, Former: !acker, Discard: d.mayRemoveNoOps(m.ID)}
 		ask.Damaged = d.lossAllowed() && d.sealsDamaged(m.ID)
+		if acker && !m.Witness && d.primaryUnattended() {
+			ask.Source = d.primarySource(m)
+		}
 		if m.ID == d.s.Primary && d.startedToSeal() {
 			ask.Former = false
 		}
@@ -281,6 +284,12 @@ func (d failoverPlanner) lossAllowed() bool {
 	return d.s.Request != nil && d.s.Request.AllowLoss && d.v.PhaseAge >= d.s.Policy.Lease+FenceSlack
 }
 
+// primaryUnattended reports whether the primary may have run while all agents were down, because its own has not reported
+// to this coordinator. An operator may then have let it commit without acknowledgements, so the ackers ask it.
+func (d failoverPlanner) primaryUnattended() bool {
+	return d.s.K > 0 && d.v.Node(d.s.Primary).Report == nil
+}
+
 // levelDamagedSeal is the first level whose agents know Order.Damaged.
 const levelDamagedSeal = 5
 
@@ -298,7 +307,11 @@ func (d failoverPlanner) committedUnacked() bool {
 	if DecodeCause(d.s.Cause, d.s.Why) == CauseAnswered || r != nil && r.Token.Epoch == d.s.Epoch && (reportsUnacked(r) || d.s.outsiderAcknowledges(r)) {
 		return true
 	}
-	if d.foundAsync(d.v.Node(d.s.Primary)) {
+	toldAsync := func(a Acker) bool {
+		answer := okAnswer(d.v.Node(a.Node).lastOrder(OpSeal).inPhase(d.s))
+		return answer != nil && answer.SourceAsync
+	}
+	if d.foundAsync(d.v.Node(d.s.Primary)) || slices.ContainsFunc(d.s.Ackers, toldAsync) {
 		return true
 	}
 	left := 0

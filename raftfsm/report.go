@@ -81,7 +81,7 @@ type Report struct {
 	// semi-sync on this server.
 	Unacked uint64 `json:"unacked,omitempty"`
 	// FoundAsync is true if the agent has seen the server accept writes without semi-sync since it last configured that.
-	// It stays true when the server is fenced or crashes.
+	// It stays true when the server is fenced or crashes, or the agent restarts.
 	FoundAsync bool `json:"found_async,omitempty"`
 	// Attached lists the server_uuids of the semi-sync replicas that are connected to this server.
 	Attached []string `json:"attached,omitempty"`

@@ -140,6 +140,7 @@ var rules = map[string]rule{
 	"agent/localdb":          {layer: 5, also: "agent/localdb/sysvar"},
 	"agent/restart/rolling":  {layer: 5, also: "agent/restart"},
 	"agent/transfer":         {layer: 5, also: "agent/localdb"},
+	"agent/unattended":       {layer: 5, also: "agent/acks"},
 
 	// Wiring and the command line.
 	"commands/kubernetes": {layer: 7, also: "commands/secret"},

@@ -22,6 +22,11 @@ func (s *Server) Mysqld() *mysqld.Server {
 // WithoutLog returns the replica that knows only its relay log.
 func (s *Server) WithoutLog() mysqld.Replica { return s.md.Replica }
 
+// SourceCommitsAlone asks a source whether it accepts writes without waiting for acknowledgements.
+func (s *Server) SourceCommitsAlone(ctx context.Context, src mysqlctl.Source) (bool, error) {
+	return s.own.SourceCommitsAlone(ctx, source(src))
+}
+
 type lifecycle struct {
 	mysqld.Lifecycle
 	s *Server

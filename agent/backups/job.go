@@ -31,6 +31,7 @@ type job struct {
 	compared atomic.Bool
 	ahead    atomic.Pointer[raftfsm.Mark]
 	rivals   backup.Rivals
+	server   behaviour
 
 	// Each of these is nil if the settings do not ask for it.
 	archiver  *binlogs.Archiver
@@ -40,7 +41,7 @@ type job struct {
 
 // newJob returns a job. work is where the logs of the cluster-wide job wait for their upload, and "" for the host's own job.
 func (svc *Service) newJob(cfg *config.Config, credentials *s3.Credentials, line history.Line, work string) *job {
-	j := &job{Env: svc.Env, cfg: cfg, line: line, shared: work != ""}
+	j := &job{Env: svc.Env, cfg: cfg, line: line, shared: work != "", server: behaviour{admin: svc.admin}}
 	j.stores, j.storeErr = s3.Stores(&cfg.Backup, credentials)
 	safe := backup.Locations{Stores: j.stores[max(0, len(j.stores)-1):], Running: line, Indexer: new(archive.Indexer)}
 	if cfg.Backup.S3 == "" {

@@ -3,6 +3,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -94,6 +95,7 @@ func (j *job) record(ctx context.Context, store backup.Store) error {
 	if r.Line.Current().ID != own.ID || j.shared && placeOf(&s) != j.cfg.Backup.Place() { // the job is about to be replaced
 		return nil
 	}
+	r.Server = cmp.Or(j.server.current(ctx), old.Server)
 	if !j.shared {
 		r.HostBackup = j.cfg.SharedBackup()
 	}

@@ -134,6 +134,7 @@ type parts struct {
 	tokens *lease.Tokens
 	lease  *lease.Lease
 	slow   *slowdown.Meter
+	began  time.Duration // when the node was created
 
 	sup     *supervisor.Supervisor
 	fence   *fence.Fence
@@ -161,7 +162,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		parts: parts{cfg: cfg, log: cfg.Log, md: cfg.Mysqld, slow: slowdown.New(cfg.Clock)},
+		parts: parts{cfg: cfg, log: cfg.Log, md: cfg.Mysqld, slow: slowdown.New(cfg.Clock), began: cfg.Clock.Boottime()},
 		place: xtra.Place{DataDir: cfg.MysqlDir, OnMovedAside: func(was, is string) {
 			cfg.Log.Warn("renamed an existing file, because its name is needed to replace the data directory", "was", was, "is", is)
 		}},

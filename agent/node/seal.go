@@ -83,7 +83,33 @@ func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 		}
 		// A timeout is not an error here: the coordinator sees in the answer which transactions are missing.
 	}
+	a.SourceAsync = e.sourceCommitsAlone(ctx, o.Source)
 	return e.sealReplica(ctx, o, a)
+}
+
+const (
+	// askSourceTimeout limits the question to a primary whose agent is silent. Its host is usually lost.
+	askSourceTimeout = 400 * time.Millisecond
+	// askSourceWithin is how long after its start an agent asks, unless the primary still sends to its server. That keeps
+	// the question out of the failover after the loss of a host that was both the primary and the coordinator.
+	askSourceWithin = time.Minute
+)
+
+// sourceCommitsAlone reports whether the old primary, if the order names it, is known to commit without acknowledgements.
+func (e *executor) sourceCommitsAlone(ctx context.Context, src *raftfsm.Source) bool {
+	channel := e.obs.LastReport().Replica
+	hearsSource := channel != nil && channel.IORunning && channel.Silence < askSourceTimeout
+	justStarted := e.cfg.Clock.Boottime()-e.began < askSourceWithin
+	if src == nil || e.md.AgentLog == nil || !hearsSource && !justStarted {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, e.slow.Stretch(askSourceTimeout))
+	defer cancel()
+	alone, err := e.md.AgentLog.SourceCommitsAlone(ctx, mysqlctl.Source{Host: src.Host, Port: src.Port, User: src.User, Password: src.Password})
+	if err != nil {
+		e.log.Debug("cannot ask the old primary whether its commits wait", "err", err)
+	}
+	return alone
 }
 
 // awaitStackTrace lets a mysqld that has crashed exit by itself, or begin its core file, so that its error log tells why.

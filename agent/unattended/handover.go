@@ -25,18 +25,19 @@ import (
 // handOverTimeout is what a stopping agent allows too.
 const handOverTimeout = 8 * time.Second
 
-const nothingOwed = "nothing to hand over: the agent was not acknowledging commits"
+const nothingOwed = "nothing to hand over: the agent was not acknowledging commits, and none waits here"
 
-// HandOver has this host's mysqld acknowledge commits in place of an agent that has died, and says what it did.
+// HandOver has this host's mysqld acknowledge commits in place of an agent that has died, and says what it did. On the
+// primary, it releases the commits that have missed their acknowledgement meanwhile.
 func HandOver(ctx context.Context, cfg *config.Config, log *slog.Logger) (string, error) {
-	if cfg.Witness || !acks.WasAcknowledging(cfg.DataDir) {
+	if cfg.Witness || !acks.WasAcknowledging(cfg.DataDir) && !commitsWait(ctx, cfg) {
 		return nothingOwed, nil
 	}
-	release, err := excludeAgent(cfg.DataDir)
+	unlock, err := excludeAgent(cfg.DataDir)
 	if err != nil {
 		return "", err
 	}
-	defer release()
+	defer unlock()
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	run, err := login(cfg)
@@ -57,7 +58,7 @@ func HandOver(ctx context.Context, cfg *config.Config, log *slog.Logger) (string
 
 // excludeAgent takes the lock of the Raft store, which a running or frozen agent holds. An agent could otherwise seal the
 // server just before the handover starts its receiver again.
-func excludeAgent(dataDir string) (release func(), err error) {
+func excludeAgent(dataDir string) (unlock func(), err error) {
 	store, err := os.Open(filepath.Join(dataDir, raftnode.StoreFile))
 	if err != nil {
 		return nil, coded.Failed("check that no agent runs: %w", err)
@@ -70,6 +71,13 @@ func excludeAgent(dataDir string) (release func(), err error) {
 
 // HandOverTo is [HandOver] for a server whose status has just been read.
 func HandOverTo(ctx context.Context, cfg *config.Config, md *mysqld.Server, st mysqlctl.Status, log *slog.Logger) (string, error) {
+	token, err := lastToken(cfg.DataDir)
+	if err != nil {
+		return "", coded.Failed("read the token file: %w", err)
+	}
+	if st.Replica == nil && !st.ReadOnly {
+		return release(ctx, md, token)
+	}
 	duty, err := acks.OpenAbandoned(md, cfg.DataDir, log)
 	if err != nil {
 		return "", coded.Failed("read the state of the agent's log: %w", err)
@@ -80,17 +88,21 @@ func HandOverTo(ctx context.Context, cfg *config.Config, md *mysqld.Server, st m
 	if why := unfit(cfg, &st, duty.LogLost()); why != "" {
 		return "", coded.Refused(coded.CodeNotReady, "mysqld must not acknowledge commits: %s", why).WithHint("run this on another replica, or start the agent")
 	}
-	tokens, err := lease.OpenTokens(cfg.DataDir)
-	if err != nil {
-		return "", coded.Failed("read the token file: %w", err)
-	}
-	defer tokens.Close()
-	received.NoteHandOver(received.Config{DataDir: cfg.DataDir, Epoch: tokens.Now().Token.Epoch, Now: lease.SystemClock{}.Boottime,
+	received.NoteHandOver(received.Config{DataDir: cfg.DataDir, Epoch: token.Epoch, Now: lease.SystemClock{}.Boottime,
 		NewestRelayLog: md.Files.NewestRelayLog, Log: log}, st)
 	if err := duty.HandOver(ctx); err != nil {
 		return "", coded.Failed("make mysqld acknowledge commits: %w", err)
 	}
 	return "mysqld now acknowledges commits in place of the agent", nil
+}
+
+func lastToken(dataDir string) (raftfsm.Token, error) {
+	tokens, err := lease.OpenTokens(dataDir)
+	if err != nil {
+		return raftfsm.Token{}, err
+	}
+	token := tokens.Now().Token
+	return token, tokens.Close()
 }
 
 // unfit returns why the server may not acknowledge, by what this host knows, or "".

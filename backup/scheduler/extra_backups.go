@@ -140,11 +140,8 @@ func changedVariableReasons(own []backup.Stored, now map[string]string) (reasons
 		return nil
 	}
 	last := slices.MaxFunc(own, func(a, b backup.Stored) int { return a.Began.Compare(b.Began) })
-	then := last.TableVariables()
-	for _, name := range slices.Sorted(maps.Keys(then)) {
-		if value, known := now[name]; known && value != then[name] {
-			reasons = append(reasons, fmt.Sprintf("%s has changed from %q to %q since the last backup", name, then[name], value))
-		}
+	for _, change := range backup.ChangedVariables(last.TableVariables(), now) {
+		reasons = append(reasons, change+" since the last backup")
 	}
 	return reasons
 }

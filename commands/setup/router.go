@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"ha/internal/api"
@@ -51,10 +52,14 @@ func (h *Host) planRouter(ctx context.Context, r Request) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := h.checkRouterCluster(func() routing.Cluster { return clusterAt(ctx, credential, r.Join) }); err != nil {
+	wanted := sync.OnceValue(func() routing.Cluster { return clusterAt(ctx, credential, r.Join) })
+	if err := h.checkRouterCluster(wanted); err != nil {
 		return nil, err
 	}
-	if len(old) > 0 && !h.routerHasLearned(r.Join) && !reachesAgents() { // as after a restore at other addresses
+	reachesWanted := func() bool { // a replaced cluster accepts the same credential
+		return reachesAgents() && clusterAt(ctx, credential, strings.Split(agents, ",")).ID == wanted().ID
+	}
+	if len(old) > 0 && !h.routerHasLearned(r.Join) && !reachesWanted() { // as after a restore at other addresses
 		p.add("add "+strings.Join(r.Join, ", ")+" to the agents in "+routerFile, h.reconfiguring(routerUnit, routerFile, withAgents(string(old), r.Join)))
 	}
 	listen, err := h.planRouterFile(p, r)

@@ -49,6 +49,9 @@ var (
 	Received = declare(File{Name: "received.json", Place: Agent, Durable: true, Key: "epoch",
 		Holds:     "what mysqld has acknowledged, and which relay log holds it",
 		IfDamaged: "no failover relies on this replica until it has reached the primary again"})
+	FoundAsync = declare(File{Name: "found-async", Place: Agent, Durable: true,
+		Holds:     "marks a primary that has accepted writes without waiting for acknowledgements",
+		IfDamaged: stillMarked})
 	Integrity = declare(File{Name: "history.json", Place: Agent, Durable: true, Key: "server_uuid",
 		Holds:     "what is known about changes that bypassed the binary log",
 		IfDamaged: compared})

@@ -67,6 +67,10 @@ func TestDatabaseOutlivesItsAgents(t *testing.T) {
 	primary.healthy()
 
 	agentsAcknowledge()
+	for _, h := range all[1:] { // so that all clients are waiting when the agents die
+		h.Exec("systemctl kill --kill-whom=main -s STOP ha")
+	}
+	primary.Exec(`systemctl kill --kill-whom=main -s STOP ha; for n in 1 2 3 4; do systemd-run mysql -e 'INSERT INTO shop.t (at) VALUES (NOW(6))'; done`)
 	everywhere(breakAgent)
 	time.Sleep(15 * time.Second)
 	commitsWentOn("the agents do not start")

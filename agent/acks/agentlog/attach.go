@@ -83,6 +83,27 @@ func (l *Log) SourceExecuted(ctx context.Context, from raftfsm.Source) (gtid.Set
 	return s.Executed, err
 }
 
+// closedOrWaitingQuery returns a row if a server is read-only, and one if its commits wait for acknowledgements.
+const closedOrWaitingQuery = "SHOW GLOBAL VARIABLES WHERE Value <> 'OFF' AND " +
+	"Variable_name IN ('read_only', 'rpl_semi_sync_source_enabled', 'rpl_semi_sync_master_enabled')"
+
+// SourceCommitsAlone asks a source whether it accepts writes without waiting for acknowledgements.
+func (l *Log) SourceCommitsAlone(ctx context.Context, from raftfsm.Source) (bool, error) {
+	verify, err := l.cfg.TLS(ctx, from.Host, from.Port)
+	if err != nil {
+		return false, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	s, err := l.login(ctx, &target{Source: from}, verify)
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = s.Quit() }()
+	rows, err := s.Execute(closedOrWaitingQuery)
+	return err == nil && rows.RowNumber() == 0, err
+}
+
 // login connects to the source and asks it about itself. The connection is closed when ctx ends.
 func (l *Log) login(ctx context.Context, to *target, verify *tls.Config) (s session, err error) {
 	connect := binlog.Dial(queryTimeout)

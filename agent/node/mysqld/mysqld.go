@@ -38,6 +38,8 @@ type AgentLog interface {
 	Skip(ctx context.Context, set gtid.Set) error
 	// SealDamaged is like SealReplica, but also seals a node whose log is damaged.
 	SealDamaged(ctx context.Context) (mysqlctl.Position, error)
+	// SourceCommitsAlone asks a source whether it accepts writes without waiting for acknowledgements.
+	SourceCommitsAlone(ctx context.Context, src mysqlctl.Source) (bool, error)
 	ProbeDue() bool
 	// Probe tests that the server can fetch from the log. It interrupts replication, so no order may run meanwhile.
 	Probe(ctx context.Context) error

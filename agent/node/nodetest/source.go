@@ -128,6 +128,11 @@ func (c *session) HandleQuery(query string) (*mysql.Result, error) {
 		row = []any{c.s.UUID, c.s.Executed.String(), c.s.purged.String(), encrypts}
 	case strings.HasPrefix(query, "SELECT @@global.server_id, @@global.gtid_binlog_state,"):
 		row = []any{c.s.serverID(), c.s.position().Executed.String(), encrypts}
+	case strings.HasPrefix(query, "SHOW GLOBAL VARIABLES WHERE Value <> 'OFF' AND Variable_name IN ('read_only', 'rpl_semi_sync_"):
+		if !c.s.ReadOnly && !c.s.SemiSync {
+			return mysql.NewResult(&mysql.Resultset{Fields: []*mysql.Field{{}}}), nil
+		}
+		row = []any{"some variable", "ON"}
 	default:
 		c.s.group.t.Errorf("the fake server does not know the query %s", query)
 		return nil, mysqlctl.ErrUnsupported

@@ -117,7 +117,7 @@ type Observer struct {
 	speed          diskSpeed
 	ackedAt        time.Duration // when acked last grew, or no commit was waiting
 	noTx           int64         // unacknowledged commits when semi-sync was last configured; -1 until read
-	foundAsync     bool          // see raftfsm.Report.FoundAsync
+	async          *asyncMark
 	recount        time.Duration // polls that began before this time do not set noTx
 	slowAt         time.Duration // when the accounts and the cluster ID were last read; 0 if never
 	stale          bool          // an order may have changed the accounts or the cluster ID
@@ -151,8 +151,8 @@ type Observer struct {
 // New returns an observer that has not polled yet.
 func New(cfg Config) *Observer {
 	return &Observer{cfg: cfg, md: cfg.Server, tokens: cfg.Tokens, sup: cfg.Supervisor, fence: cfg.Fence, clock: cfg.Clock, log: cfg.Log,
-		probeNow: make(chan struct{}, 1),
-		trigger:  make(chan struct{}, 1), next: make(chan struct{}), ask: make(chan struct{}, 1), slots: make(chan struct{}, maxSends)}
+		probeNow: make(chan struct{}, 1), async: openAsyncMark(cfg.DataDir, cfg.Log),
+		trigger: make(chan struct{}, 1), next: make(chan struct{}), ask: make(chan struct{}, 1), slots: make(chan struct{}, maxSends)}
 }
 
 // Invalidate drops the results of earlier polls. Call it when the mysqld process or its data have changed.
@@ -177,19 +177,9 @@ func (o *Observer) Invalidate() {
 func (o *Observer) ResetUnacked(now time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.noTx, o.recount, o.foundAsync = -1, now, false
+	o.noTx, o.recount = -1, now
+	o.async.set(false)
 	o.accounts, o.cluster = nil, ""
-}
-
-// NoteAsync records a status that was read before the polls began. See [raftfsm.Report.FoundAsync].
-func (o *Observer) NoteAsync(st *mysqlctl.Status) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.foundAsync = o.foundAsync || commitsWithoutAcks(st)
-}
-
-func commitsWithoutAcks(st *mysqlctl.Status) bool {
-	return !st.ReadOnly && !st.SuperReadOnly && !st.Source.On
 }
 
 // Refresh is called after the agent has changed mysqld. Reports count as stale until the next poll, which also rereads
@@ -273,7 +263,7 @@ func (o *Observer) poll(ctx context.Context) {
 			o.noTx = st.Source.NoTx
 		}
 		if began > o.recount && commitsWithoutAcks(&st) {
-			o.foundAsync = true
+			o.async.set(true)
 		}
 	}
 	every := RefreshEvery

@@ -245,7 +245,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 			r.DisabledEvents = o.disabledEvents
 		}
 	}
-	r.ClusterOnDisk, r.Locked, r.FoundAsync = o.cluster, o.locked, o.foundAsync
+	r.ClusterOnDisk, r.Locked, r.FoundAsync = o.cluster, o.locked, o.async.marked.Load()
 	if o.cfg.FillWitness != nil {
 		o.cfg.FillWitness(&r)
 	}

@@ -1,6 +1,6 @@
 package codes
 
-// Groups lists all codes. After a change, run: go test ./internal/coded/codes -rewrite
+// Groups lists all codes. After a change, run `go test ./internal/coded/codes -rewrite`.
 var Groups = []Group{
 	{"The cluster", []Code{
 		{"HA-NO-QUORUM", Explains, "No majority of the voting agents responds, or they have not elected a coordinator. The cluster cannot fail over or make any other change.", "Start the unreachable agents that `ha status` lists. If their hosts are permanently lost: `ha recover`."},
@@ -208,7 +208,7 @@ var Groups = []Group{
 		{"HA-CERTIFICATE", Explains, "mysqld's certificate expires soon.", "Replace the files that `ssl_cert` and `ssl_key` name, then run `ALTER INSTANCE RELOAD TLS` (MariaDB: `FLUSH LOCAL SSL`)."},
 		{"HA-COMPRESSED", Explains, "The binary log is compressed, and some readers may not support that: a program outside the cluster (gh-ost, Maxwell, AWS DMS and others cannot read it), or a replica with a lowered `replica_max_allowed_packet`.", "Unless all readers support compression: `ha config set compress_log=false`, and remove `binlog_transaction_compression` from my.cnf."},
 		{"HA-SLOW-SYNC", Explains, "Commits are delayed, because a replica's mysqld syncs several times before it acknowledges a transaction. `ha status` says so when commits have waited for acknowledgements at least half of the time for 30 s, and `ha doctor` also when this host's fsync is slow. This is advice: it changes no exit code and sends no notification.", "For faster commits: `ha config set acks_by=agent`. With MariaDB, first upgrade all agents to release 0.4.0. Agents never acknowledge an encrypted binary log: use faster disks or, with MySQL, `compress_log`."},
-		{"HA-CONNECTIONS", Explains, "`max_connections` leaves too few connections for the agent and the replicas.", "Raise it: `SET PERSIST max_connections = 200` (MariaDB: `SET GLOBAL`, and the same in my.cnf)."},
+		{"HA-CONNECTIONS", StopsClients, "The primary refuses clients because it has reached `max_connections`, or that leaves too few connections for the agent and the replicas.", "End idle or stuck sessions, or raise it: `ha config set mysql.options.max_connections=N`."},
 	}},
 	{"Changing the secret", []Code{
 		{"HA-SECRET-HALF", Explains, "A rotation of the cluster secret was started but not finished. Both secrets work.", "Run `ha secret rotate` again."},
@@ -240,7 +240,7 @@ var Groups = []Group{
 	}},
 	{"Agents that acknowledge", []Code{
 		{"HA-THROTTLED", Explains, "The replica applies transactions more slowly than clients write them. Its agent delays acknowledgements, which slows commits, so that a failover stays within `max_takeover`.", "Write less, or make NODE apply faster (`replica_parallel_workers`, `slave_parallel_threads` on MariaDB, a faster disk). To accept a slower failover instead, raise the limit: `ha config set max_takeover=1m`."},
-		{"HA-AGENT-ACKS", Explains, "According to `acks_by`, the agent should acknowledge commits. It cannot, so the replica's mysqld acknowledges them instead. No data is at risk; commits may be slower.", "Fix the cause given in the message. If it is the disk of `data_dir` on NODE, or `max_connections` on the primary, the agent tries again by itself. If mysqld cannot connect to its agent on 127.0.0.1, allow that in SELinux or the firewall, and restart the agent. If the primary encrypts its binary log, encrypt that of NODE too, or run `ha config set acks_by=mysqld`."},
+		{"HA-AGENT-ACKS", Explains, "According to `acks_by`, the agent should acknowledge commits. It cannot, so the replica's mysqld acknowledges them instead. No data is at risk; commits may be slower.", "Fix the cause given in the message. After crashes of the agent, or if it is the disk of `data_dir` on NODE or `max_connections` on the primary, the agent tries again by itself. If mysqld cannot connect to its agent on 127.0.0.1, allow that in SELinux or the firewall, and restart the agent. If the primary encrypts its binary log, encrypt that of NODE too, or run `ha config set acks_by=mysqld`."},
 	}},
 	{"Takeover and cutover", []Code{
 		{"HA-DATA-DIFFER", Explains, "`ha cutover`: the data of the node that would become the primary differs from the external source.", "The source has the correct data. Repair the replica or set it up again; `ha verify --data --user ACCOUNT` lists the differences."},

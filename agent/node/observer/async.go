@@ -1,0 +1,76 @@
+// This file remembers that the server has accepted writes without semi-sync. See [raftfsm.Report.FoundAsync].
+
+package observer
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ha/internal/statefile"
+	"ha/mysqlctl"
+)
+
+// asyncMark outlives the agent, because the server no longer shows it once it is fenced or restarted.
+type asyncMark struct {
+	file   statefile.Path
+	log    *slog.Logger
+	marked atomic.Bool
+	disk   sync.Mutex // held while the file is changed
+}
+
+func openAsyncMark(dataDir string, log *slog.Logger) *asyncMark {
+	m := &asyncMark{file: statefile.FoundAsync.In(dataDir), log: log}
+	m.marked.Store(dataDir != "" && m.file.Marked())
+	return m
+}
+
+// set does not wait for the disk. The channel is closed when the file is up to date.
+func (m *asyncMark) set(marked bool) <-chan struct{} {
+	saved := make(chan struct{})
+	if m.marked.Swap(marked) == marked {
+		close(saved)
+		return saved
+	}
+	go func() {
+		defer close(saved)
+		if err := m.save(); err != nil {
+			m.log.Warn("cannot save whether mysqld has committed without acknowledgements", "err", err)
+		}
+	}()
+	return saved
+}
+
+func (m *asyncMark) save() error {
+	m.disk.Lock()
+	defer m.disk.Unlock()
+	if m.marked.Load() {
+		return m.file.Write(nil)
+	}
+	if err := os.Remove(m.file.String()); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func commitsWithoutAcks(st *mysqlctl.Status) bool {
+	return !st.ReadOnly && !st.SuperReadOnly && !st.Source.On
+}
+
+// markTimeout is how long a slow disk may delay the fence.
+const markTimeout = 200 * time.Millisecond
+
+// NoteAsync records a status that was read before the polls began.
+func (o *Observer) NoteAsync(st *mysqlctl.Status) {
+	if !commitsWithoutAcks(st) {
+		return
+	}
+	select {
+	case <-o.async.set(true):
+	case <-time.After(markTimeout):
+	}
+}
