@@ -121,7 +121,8 @@ func (cn *Conn) gather(ctx context.Context) api.Status {
 		if s.Report != nil {
 			in.Reports[s.Node] = status.Seen{Report: s.Report}
 		}
-		if s.State.Version > in.State.Version {
+		leads := s.Leader == s.Node // a removed node may have the last state, but not the Raft configuration that omits it
+		if s.State.Version > in.State.Version || leads && s.State.Version == in.State.Version {
 			in.State, in.Raft = s.State, s.Raft
 		}
 		if s.Leader != "" && in.Leader == "" {
