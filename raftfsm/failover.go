@@ -284,19 +284,19 @@ func (d failoverPlanner) lossAllowed() bool {
 	return d.s.Request != nil && d.s.Request.AllowLoss && d.v.PhaseAge >= d.s.Policy.Lease+FenceSlack
 }
 
+// levelSealOptions is the first level whose agents know Order.Damaged and Order.Source in an order to seal.
+const levelSealOptions = 5
+
 // primaryUnattended reports whether the primary may have run while all agents were down, because its own has not reported
 // to this coordinator. An operator may then have let it commit without acknowledgements, so the ackers ask it.
 func (d failoverPlanner) primaryUnattended() bool {
-	return d.s.K > 0 && d.v.Node(d.s.Primary).Report == nil
+	return d.s.At(levelSealOptions) && d.s.K > 0 && d.v.Node(d.s.Primary).Report == nil
 }
-
-// levelDamagedSeal is the first level whose agents know Order.Damaged.
-const levelDamagedSeal = 5
 
 // sealsDamaged reports whether a member can be sealed only by giving up what its agent's damaged log has lost.
 func (d failoverPlanner) sealsDamaged(id NodeID) bool {
 	r := d.v.Node(id).Report
-	return HasProblem(r, coded.CodeLogLost) && r.Level >= levelDamagedSeal
+	return HasProblem(r, coded.CodeLogLost) && r.Level >= levelSealOptions
 }
 
 // committedUnacked reports whether the old primary may have confirmed commits to clients that no acker has
@@ -307,11 +307,11 @@ func (d failoverPlanner) committedUnacked() bool {
 	if DecodeCause(d.s.Cause, d.s.Why) == CauseAnswered || r != nil && r.Token.Epoch == d.s.Epoch && (reportsUnacked(r) || d.s.outsiderAcknowledges(r)) {
 		return true
 	}
-	toldAsync := func(a Acker) bool {
+	foundItAsync := func(a Acker) bool {
 		answer := okAnswer(d.v.Node(a.Node).lastOrder(OpSeal).inPhase(d.s))
 		return answer != nil && answer.SourceAsync
 	}
-	if d.foundAsync(d.v.Node(d.s.Primary)) || slices.ContainsFunc(d.s.Ackers, toldAsync) {
+	if d.foundAsync(d.v.Node(d.s.Primary)) || slices.ContainsFunc(d.s.Ackers, foundItAsync) {
 		return true
 	}
 	left := 0

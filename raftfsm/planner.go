@@ -103,7 +103,8 @@ func sameOrder(a, b Order) bool {
 		}
 		return *s
 	}
-	return a.To == b.To && a.Op == b.Op && a.K == b.K && src(a.Source) == src(b.Source) && a.Ack == b.Ack &&
+	sameSource := a.Op == OpSeal || src(a.Source) == src(b.Source) // a seal only asks its source, which is no reason to repeat it
+	return a.To == b.To && a.Op == b.Op && a.K == b.K && sameSource && a.Ack == b.Ack &&
 		a.Discard == b.Discard && slices.Equal(a.Allowed, b.Allowed) && slices.Equal(a.Accounts, b.Accounts) && a.Everywhere == b.Everywhere && a.Here == b.Here && a.Again == b.Again &&
 		a.Account == b.Account && a.UUID == b.UUID && a.Former == b.Former && a.Lease == b.Lease && a.Copying == b.Copying && a.KeepOld == b.KeepOld && a.Unlogged == b.Unlogged &&
 		a.Damaged == b.Damaged && a.Gentle == b.Gentle && a.EndBlockers == b.EndBlockers && a.Await.Equal(b.Await) && a.Truncate == b.Truncate && a.Keep.Equal(b.Keep) && a.Skip.Equal(b.Skip)

@@ -65,6 +65,7 @@ func (e *executor) dispatch(ctx context.Context, o raftfsm.Order, a *raftfsm.Ans
 	case raftfsm.OpBarrier:
 		return e.barrier(ctx, o)
 	case raftfsm.OpFollow:
+		e.obs.ForgetAsync()
 		return e.follow(ctx, o)
 	case raftfsm.OpSetAcks:
 		return e.setAcks(ctx, o)

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -86,9 +87,16 @@ func recorded(t *testing.T, name string) api.Status {
 
 // judged returns the status with the verdict that an agent draws from it.
 func judged(st api.Status) api.Status {
-	s := raftfsm.State{Policy: raftfsm.DefaultPolicy(), K: st.Acks, Ackers: make([]raftfsm.Acker, len(st.AckSet))}
+	s := raftfsm.State{Policy: raftfsm.DefaultPolicy(), K: st.Acks}
 	for _, n := range st.Nodes {
-		s.Members = append(s.Members, raftfsm.Member{ID: raftfsm.NodeID(n.ID), Witness: n.Role == "witness"})
+		id := raftfsm.NodeID(n.ID)
+		s.Members = append(s.Members, raftfsm.Member{ID: id, Name: n.Name, Witness: n.Role == "witness"})
+		if n.Name == st.Primary {
+			s.Primary = id
+		}
+		if slices.Contains(st.AckSet, n.Name) {
+			s.Ackers = append(s.Ackers, raftfsm.Acker{Node: id})
+		}
 	}
 	st.Verdict = nil
 	st = status.Complete(&s, st)

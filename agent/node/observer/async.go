@@ -61,6 +61,9 @@ func commitsWithoutAcks(st *mysqlctl.Status) bool {
 	return !st.ReadOnly && !st.SuperReadOnly && !st.Source.On
 }
 
+// ForgetAsync is called when the server follows another, so that its own epoch is over.
+func (o *Observer) ForgetAsync() { o.async.set(false) }
+
 // markTimeout is how long a slow disk may delay the fence.
 const markTimeout = 200 * time.Millisecond
 
