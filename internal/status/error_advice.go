@@ -83,7 +83,7 @@ func applyAdvice(flavor.Flavor) map[raftfsm.ErrorClass]advice {
 		raftfsm.ClassDiskFull:          {text: "free up space on the file system of mysql.data_dir on NODE"},
 		raftfsm.ClassLockWait:          {text: "kill the sessions on NODE that hold the table's locks; the replica then retries the transaction"},
 		raftfsm.ClassNoFeature:         {text: "install on NODE the plugin, storage engine or character set that the error names, or enable it in my.cnf (such as mysql_native_password=ON)"},
-		raftfsm.ClassOther:             {text: "see mysqld's error log on NODE"},
+		raftfsm.ClassOther:             {rebuild: true, text: "see mysqld's error log on NODE, or rebuild the node: ha rebuild --node NODE --from best"},
 	}
 }
 

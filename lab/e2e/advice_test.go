@@ -41,8 +41,8 @@ var advisedFaults = []advisedFault{
 		e.writeOnReplica(replica, "CREATE DATABASE errant")
 	}},
 	{"a replica cannot apply", coded.CodeNotReplicating, func(e *e2e, primary, replica string) {
-		e.writeOnReplica(replica, "SET sql_log_bin = 0", "CREATE DATABASE twice", "SET sql_log_bin = 1")
-		e.asRoot(primary, "CREATE DATABASE twice")
+		e.writeOnReplica(replica, "SET sql_log_bin = 0", "CREATE USER twice", "SET sql_log_bin = 1")
+		e.asRoot(primary, "CREATE USER twice")
 	}},
 }
 

@@ -29,9 +29,13 @@ func ReceiveCause(e ReplicaError) (cause, detail Cause) {
 	return "other", detail
 }
 
-// ApplyCause returns why an applier failed, given its error message.
-func ApplyCause(text string) Cause {
-	cause, _ := matchError(applyErrors, text)
+// ApplyCause returns why an applier failed. The number comes first: MySQL leaves it out of the message of a
+// failed statement, and the statement may contain any number.
+func ApplyCause(e ReplicaError) Cause {
+	if cause, _ := matchError(applyErrors, strconv.Itoa(e.Number)); cause != "other" {
+		return cause
+	}
+	cause, _ := matchError(applyErrors, e.Text)
 	return cause
 }
 
@@ -86,7 +90,7 @@ var receiveErrors = []errorPattern{
 }
 
 var applyErrors = []errorPattern{
-	{"data_differ", regexp.MustCompile(`\b(?:1032|1062|1146|1050|1051|1008|1007|1452|1451|1091|1060|1061|1950)\b`)},
+	{"data_differ", regexp.MustCompile(`\b(?:1032|1062|1146|1050|1051|1008|1007|1452|1451|1091|1060|1061|1396|1950)\b`)},
 	{"definition_differs", regexp.MustCompile(`\b(?:1677|13146|1534|1535)\b|cannot be converted`)},
 	{"disk_full", regexp.MustCompile(`(?i)\b(?:1114|1021)\b|errcode: 28|no space left`)},
 	{"lock_wait", regexp.MustCompile(`\b(?:1205|1213)\b`)},

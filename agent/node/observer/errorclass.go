@@ -5,7 +5,7 @@ import (
 	"ha/raftfsm"
 )
 
-// classifyErrors adds to a report the cause of each of its startup, I/O thread and SQL thread errors.
+// classifyErrors adds to a report the cause of its startup error and of its I/O thread's error.
 func classifyErrors(r *raftfsm.Report) {
 	if e := r.StartError; e != nil {
 		cause, subject := flavor.StartCause(e.Text)
@@ -19,7 +19,12 @@ func classifyErrors(r *raftfsm.Report) {
 		cause, detail := flavor.ReceiveCause(flavor.ReplicaError{Number: c.IOErrno, Text: c.IOError})
 		c.IOClass, c.IODetail = raftfsm.ErrorClass(cause), raftfsm.ErrorClass(detail)
 	}
-	if c.SQLError != "" {
-		c.SQLClass = raftfsm.ErrorClass(flavor.ApplyCause(c.SQLError))
+}
+
+// applierErrorClass returns the cause of an SQL thread's error, or "" if it has none.
+func applierErrorClass(e flavor.ReplicaError) raftfsm.ErrorClass {
+	if e.Text == "" {
+		return ""
 	}
+	return raftfsm.ErrorClass(flavor.ApplyCause(e))
 }

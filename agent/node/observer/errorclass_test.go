@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ha/agent/node/supervisor"
+	"ha/mysqlctl/flavor"
 	"ha/raftfsm"
 )
 
@@ -23,10 +24,10 @@ func TestClassifyErrorsAgreesWithLegacyDecoder(t *testing.T) {
 		{3118, "Access denied. Account is locked.", raftfsm.ClassOther, raftfsm.ClassAccountLocked},
 		{2003, "Can't connect", raftfsm.ClassOther, raftfsm.ClassOther},
 	} {
-		c := raftfsm.ReplicaReport{IOErrno: tt.errno, IOError: tt.text, SQLError: "Error_code: 1062"}
+		c := raftfsm.ReplicaReport{IOErrno: tt.errno, IOError: tt.text}
 		old := c.Decoded()
 		classifyErrors(&raftfsm.Report{Replica: &c})
-		if c.IOClass != tt.class || c.IODetail != tt.detail || c.SQLClass != raftfsm.ClassDataDiffer || c != old {
+		if c.IOClass != tt.class || c.IODetail != tt.detail || c != old {
 			t.Errorf("%d: %+v, decoded %+v", tt.errno, c, old)
 		}
 	}
@@ -83,9 +84,21 @@ func TestEveryCauseIsAnErrorClass(t *testing.T) {
 		"1032": raftfsm.ClassDataDiffer, "1677": raftfsm.ClassDefinitionDiffers, "1114": raftfsm.ClassDiskFull,
 		"1205": raftfsm.ClassLockWait, "1273": raftfsm.ClassNoFeature,
 	} {
-		c := raftfsm.ReplicaReport{SQLError: text}
-		if classifyErrors(&raftfsm.Report{Replica: &c}); c.SQLClass != want {
-			t.Errorf("applier error %q: %s, want %s", text, c.SQLClass, want)
+		old := raftfsm.ReplicaReport{SQLError: text}
+		if got := applierErrorClass(flavor.ReplicaError{Text: text}); got != want || old.Decoded().SQLClass != want {
+			t.Errorf("applier error %q: %s, decoded %s, want %s", text, got, old.Decoded().SQLClass, want)
+		}
+	}
+}
+
+func TestApplierErrorIsClassifiedByItsNumber(t *testing.T) {
+	for e, want := range map[flavor.ReplicaError]raftfsm.ErrorClass{
+		{}: "",
+		{Number: 1007, Text: "Error 'Can't create database 'a'; database exists' on query"}:                               raftfsm.ClassDataDiffer,
+		{Number: 1205, Text: "Error 'Lock wait timeout exceeded' on query. Query: 'ALTER TABLE a AUTO_INCREMENT = 1062'"}: raftfsm.ClassLockWait,
+	} {
+		if got := applierErrorClass(e); got != want {
+			t.Errorf("%v: %q, want %q", e, got, want)
 		}
 	}
 }

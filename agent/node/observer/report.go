@@ -292,9 +292,9 @@ func (o *Observer) holdApplierError(c *raftfsm.ReplicaReport, now time.Duration)
 	case c == nil:
 		o.applierErr = ""
 	case c.SQLError != "":
-		o.applierErr, o.applierErrAt = c.SQLError, now
+		o.applierErr, o.applierErrClass, o.applierErrAt = c.SQLError, c.SQLClass, now
 	case now-o.applierErrAt < applierErrorHold:
-		c.SQLError = o.applierErr
+		c.SQLError, c.SQLClass = o.applierErr, o.applierErrClass
 	default:
 		o.applierErr = ""
 	}
@@ -323,7 +323,8 @@ func fill(r *raftfsm.Report, st *mysqlctl.Status) {
 	r.Replica = &raftfsm.ReplicaReport{
 		SourceHost: c.SourceHost, SourcePort: c.SourcePort, SourceUUID: c.SourceUUID, User: c.User,
 		IORunning: c.IOState == "Yes", IOWanted: c.IOState != "No", SQLRunning: c.SQLState == "Yes",
-		IOError: c.IOError.Text, IOErrno: c.IOError.Number, SQLError: c.SQLError.Text, Damaged: c.SQLError.Damaged(),
+		IOError: c.IOError.Text, IOErrno: c.IOError.Number,
+		SQLError: c.SQLError.Text, SQLClass: applierErrorClass(c.SQLError), Damaged: c.SQLError.Damaged(),
 		Silence: c.HeartbeatAge, Lag: max(c.Lag, 0), Ack: st.ReplicaAck, AckWanted: st.ReplicaAckWanted,
 	}
 	if c.HeartbeatAge < 0 {
