@@ -41,7 +41,7 @@ func viewOfStatus(s *raftfsm.State, st *api.Status) *raftfsm.View {
 		r := &raftfsm.Report{Mysqld: raftfsm.MysqldRunning, ServerUUID: m.ServerUUID, Executed: s.Checkpoint(id),
 			Replica: &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true, SourceUUID: s.PrimaryUUID}}
 		node := raftfsm.NodeView{ID: id, Report: r}
-		if n.TakeoverSeconds == nil {
+		if n.TakeoverSeconds == nil || n.TakeoverNot != "" {
 			r.Replica = nil
 		} else {
 			node.Backlog, node.StalledFor = 1, time.Duration(*n.TakeoverSeconds*float64(time.Second))
