@@ -52,7 +52,9 @@ func sameRows(t *testing.T, want *mysqltest.Node, others ...*mysqltest.Node) {
 	}
 }
 
-//ha:run mysql=test mariadb=ci mysql-9=release
+// It runs alone because it times the seal, for which MariaDB opens a TLS connection to its source.
+//
+//ha:run mysql=test mariadb=ci mysql-9=release alone
 func TestSealAndDrainKeepReceivedTransactions(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 1, nodes...), nodes[1]
