@@ -156,15 +156,7 @@ func (d failoverPlanner) candidates(f []sealed, required requirement, lossy bool
 			trueFirst(!required.stuck(a.a), !required.stuck(b.a)),
 			trueFirst(a.m.ID == d.target(), b.m.ID == d.target()),
 			trueFirst(lossy && a.a.Position().Count() > b.a.Position().Count(), lossy && b.a.Position().Count() > a.a.Position().Count()),
-			trueFirst(d.grade(a.m.ID, UsePromote) < lastResort, d.grade(b.m.ID, UsePromote) < lastResort),
-			trueFirst(a.a.Running, b.a.Running),
-			trueFirst(!d.diskUnhealthy(a), !d.diskUnhealthy(b)),
-			trueFirst(!d.promotionFailed(a), !d.promotionFailed(b)),
-			// An old primary that is still running keeps its role, unless an operator wants another primary.
-			trueFirst(d.keepsRole(a), d.keepsRole(b)),
-			trueFirst(!d.beingReplaced(a), !d.beingReplaced(b)),
-			trueFirst(!d.secondChoice(a, required), !d.secondChoice(b, required)),
-			trueFirst(!d.agentDiskFull(a), !d.agentDiskFull(b)),
+			d.compareCondition(a, b, required),
 			cmp.Compare(b.a.Position().Count(), a.a.Position().Count()),
 			cmp.Compare(d.zoneRank(a, required), d.zoneRank(b, required)),
 			cmp.Compare(b.a.Executed.Count(), a.a.Executed.Count()),
@@ -175,6 +167,21 @@ func (d failoverPlanner) candidates(f []sealed, required requirement, lossy bool
 		)
 	})
 	return out
+}
+
+// compareCondition orders two candidates by their health and their role, which count before their positions.
+func (d failoverPlanner) compareCondition(a, b sealed, required requirement) int {
+	return cmp.Or(
+		trueFirst(d.grade(a.m.ID, UsePromote) < lastResort, d.grade(b.m.ID, UsePromote) < lastResort),
+		trueFirst(a.a.Running, b.a.Running),
+		trueFirst(!d.diskUnhealthy(a), !d.diskUnhealthy(b)),
+		trueFirst(!d.promotionFailed(a), !d.promotionFailed(b)),
+		// An old primary that is still running keeps its role, unless an operator wants another primary.
+		trueFirst(d.keepsRole(a), d.keepsRole(b)),
+		trueFirst(!d.beingReplaced(a), !d.beingReplaced(b)),
+		trueFirst(!d.secondChoice(a, required), !d.secondChoice(b, required)),
+		trueFirst(!d.agentDiskFull(a), !d.agentDiskFull(b)),
+	)
 }
 
 // zoneRank returns a candidate's position in primary_zones. A slow candidate gains nothing from its zone.

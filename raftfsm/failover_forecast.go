@@ -28,7 +28,7 @@ type Forecast struct {
 	NoQuorum, NotClosed, NoSuccessor, NoCopy, NoAcker Obstacle
 	// Next names the members that it would most likely promote. The one that has received the most transactions wins.
 	Next []string
-	// After is how long they need to apply their relay logs, or 0 if that is less than a second.
+	// After is how long the winner may need to apply its relay log, or 0 if that is less than a second.
 	After time.Duration
 	// LastResort names the unfit members that it would promote, if Next is empty.
 	LastResort []string
@@ -146,37 +146,56 @@ func (d failoverPlanner) notClosed(f []sealed, failures []string) Obstacle {
 // immediateTakeover is the time below which a takeover counts as immediate.
 const immediateTakeover = time.Second
 
-// likelySuccessors returns the names of the candidates that nothing but their final positions would tell apart.
+// successor is a candidate, with the time that it needs to apply its relay log.
+type successor struct {
+	sealed
+	after time.Duration
+}
+
+// delay returns the time that counts against a successor. A failover waits for a backlog of up to drainTimeout.
+func (c successor) delay() time.Duration {
+	if c.after <= drainTimeout {
+		return 0
+	}
+	return c.after
+}
+
+// likelySuccessors returns the names of the candidates that nothing but their final positions would tell apart. The
+// position counts before zone and priority, so the time is that of the slowest candidate that it could favor.
 func (d failoverPlanner) likelySuccessors(f []sealed) (next []string, after time.Duration) {
-	type successor struct {
-		Member
-		after time.Duration
-	}
+	nothing := requirement{gtid.Set{}}
 	var able []successor
-	for _, c := range d.candidates(f, requirement{gtid.Set{}}, false) {
-		after, no := TimeToPromote(d.s, d.v, c.m.ID)
-		if after < immediateTakeover {
-			after = 0
-		}
-		if no.Code == "" {
-			able = append(able, successor{c.m, after})
+	for _, c := range d.candidates(f, nothing, false) {
+		if after, no := TimeToPromote(d.s, d.v, c.m.ID); no.Code == "" {
+			able = append(able, successor{c, after})
 		}
 	}
-	if len(able) == 0 {
-		return nil, 0
+	possible := firstOf(able, func(a, b successor) int {
+		return cmp.Or(cmp.Compare(a.delay(), b.delay()), d.compareCondition(a.sealed, b.sealed, nothing))
+	})
+	for _, c := range possible {
+		if c.after >= immediateTakeover {
+			after = max(after, c.after)
+		}
 	}
 	zones := d.s.Policy.PrimaryZones
-	order := func(a, b successor) int {
-		return cmp.Or(cmp.Compare(a.after, b.after), cmp.Compare(zones.Rank(a.Zone), zones.Rank(b.Zone)), cmp.Compare(b.Priority, a.Priority))
-	}
-	first := slices.MinFunc(able, order)
-	for _, c := range able {
-		if order(c, first) == 0 {
-			next = append(next, c.Name)
-		}
+	preferred := firstOf(possible, func(a, b successor) int {
+		return cmp.Or(cmp.Compare(zones.Rank(a.m.Zone), zones.Rank(b.m.Zone)), cmp.Compare(b.m.Priority, a.m.Priority))
+	})
+	for _, c := range preferred {
+		next = append(next, c.m.Name)
 	}
 	slices.Sort(next)
-	return next, first.after
+	return next, after
+}
+
+// firstOf returns the successors that share the first place in an order.
+func firstOf(all []successor, order func(a, b successor) int) []successor {
+	if len(all) == 0 {
+		return nil
+	}
+	first := slices.MinFunc(all, order)
+	return slices.DeleteFunc(slices.Clone(all), func(c successor) bool { return order(c, first) != 0 })
 }
 
 func (d failoverPlanner) noSuccessor(f []sealed) (lastResorts []string, no Obstacle) {
