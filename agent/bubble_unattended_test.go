@@ -130,6 +130,17 @@ func TestBubbleAgentsReturnAfterTheLastResort(t *testing.T) {
 			})
 			h.cutPower(primary)
 		},
+		"the replicas' first": func(h *history, primary *bubbleHost) { h.bootAll(h.membersExcept(primary)) },
+		"the replicas' first, and long before their quorum": func(h *history, primary *bubbleHost) {
+			replicas := h.membersExcept(primary)
+			h.net.Cut(func(from, to string) bool { return from != to })
+			h.bootAll(replicas)
+			h.pass(90 * time.Second)
+			for _, host := range replicas {
+				host.db.Set(func(s *nodetest.State) { s.Receiving = false })
+			}
+			h.net.Cut(nil)
+		},
 		"the primary's first, and twice": func(h *history, primary *bubbleHost) {
 			h.boot(primary)
 			h.pass(2 * time.Second)
@@ -159,6 +170,8 @@ func (h *history) bootAll(hosts []*bubbleHost) {
 
 func (h *history) takeLastResort() (primary *bubbleHost) {
 	primary, _ = h.calm()
+	// Only a real server saves its source's certificate for the next agent.
+	h.policy(func(p *raftfsm.Policy) { p.SourceTLS = raftfsm.TLSAny })
 	h.killAll()
 	h.pass(10 * time.Second)
 	for _, host := range h.servers() {

@@ -252,6 +252,7 @@ func (t *Service) trustFor(ctx context.Context, s *raftfsm.State, host string, p
 		case err == nil:
 		case t.admin != nil && t.admin.Replica.SavedTrust(string(m.ID)).CA != "": // saved by an earlier run of this agent
 			k = peerCerts{Trust: t.admin.Replica.SavedTrust(string(m.ID))}
+		case s.Policy.SourceTLS == raftfsm.TLSAny: // it needs no certificates
 		case errors.As(err, &answered):
 			k.why = answered.Error()
 		default: // without certificates, any server could pose as that mysqld

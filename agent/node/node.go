@@ -134,7 +134,6 @@ type parts struct {
 	tokens *lease.Tokens
 	lease  *lease.Lease
 	slow   *slowdown.Meter
-	began  time.Duration // when the node was created
 
 	sup     *supervisor.Supervisor
 	fence   *fence.Fence
@@ -162,7 +161,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		parts: parts{cfg: cfg, log: cfg.Log, md: cfg.Mysqld, slow: slowdown.New(cfg.Clock), began: cfg.Clock.Boottime()},
+		parts: parts{cfg: cfg, log: cfg.Log, md: cfg.Mysqld, slow: slowdown.New(cfg.Clock)},
 		place: xtra.Place{DataDir: cfg.MysqlDir, OnMovedAside: func(was, is string) {
 			cfg.Log.Warn("renamed an existing file, because its name is needed to replace the data directory", "was", was, "is", is)
 		}},

@@ -87,27 +87,19 @@ func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 	return e.sealReplica(ctx, o, a)
 }
 
-const (
-	// askSourceTimeout limits the question to a primary whose agent is silent. Its host is usually lost.
-	askSourceTimeout = 400 * time.Millisecond
-	// askSourceWithin is how long after its start an agent asks, unless the primary still sends to its server. That keeps
-	// the question out of the failover after the loss of a host that was both the primary and the coordinator.
-	askSourceWithin = time.Minute
-)
+// askSourceTimeout limits the question to a primary whose agent is silent. Its host is usually lost.
+const askSourceTimeout = 400 * time.Millisecond
 
 // sourceCommitsAlone reports whether the old primary, if the order names it, is known to commit without acknowledgements.
 func (e *executor) sourceCommitsAlone(ctx context.Context, src *raftfsm.Source) bool {
-	channel := e.obs.LastReport().Replica
-	hearsSource := channel != nil && channel.IORunning && channel.Silence < askSourceTimeout
-	justStarted := e.cfg.Clock.Boottime()-e.began < askSourceWithin
-	if src == nil || e.md.AgentLog == nil || !hearsSource && !justStarted {
+	if src == nil || e.md.AgentLog == nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.slow.Stretch(askSourceTimeout))
 	defer cancel()
 	alone, err := e.md.AgentLog.SourceCommitsAlone(ctx, mysqlctl.Source{Host: src.Host, Port: src.Port, User: src.User, Password: src.Password})
 	if err != nil {
-		e.log.Debug("cannot ask the old primary whether its commits wait", "err", err)
+		e.log.Info("cannot ask the old primary whether its commits wait", "err", err)
 	}
 	return alone
 }
