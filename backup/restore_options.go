@@ -61,9 +61,12 @@ func (r ClusterRecord) withTableOptions(c mysqlctl.Config, m *xtra.Manifest) mys
 	return c
 }
 
-// hostOptions returns the options of this host's mysqld. If they cannot be read, its start says why.
+// hostOptions returns the options of this host's mysqld. They are read each time, because some come with the data.
 func (r *Restore) hostOptions(ctx context.Context) map[string]string {
-	values, _ := mysqlctl.NextOptions(ctx, r.Server)
+	values, err := mysqlctl.NextOptions(ctx, r.Server)
+	if err != nil {
+		r.note("warning: this host's options cannot be read, so it counts as having none: " + err.Error())
+	}
 	return values
 }
 
