@@ -181,9 +181,9 @@ func (b *statusBuilder) requireServer(c *claim, m raftfsm.Member, r *raftfsm.Rep
 	if rep == nil {
 		return
 	}
-	stands := b.Reports[m.ID].StalledFor >= raftfsm.ProgressLimit && !isDelayed(m, r) // a shorter stall is usually one long transaction
+	stalled := b.Reports[m.ID].StalledFor >= raftfsm.ProgressLimit && !isDelayed(m, r) // a shorter stall is usually one long transaction
 	c.require(b.receiverWorks(m, r) || b.isEnteringAckSet(m, rep), "%s does not receive", m.Name)
-	c.require(rep.SQLRunning && rep.SQLError == "" && !stands, "%s does not apply", m.Name)
+	c.require(rep.SQLRunning && rep.SQLError == "" && !stalled, "%s does not apply", m.Name)
 }
 
 // maxPromotionTime is the longest estimated takeover time for which the cluster still counts as healthy.

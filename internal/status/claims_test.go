@@ -33,17 +33,17 @@ func TestFaultsNeedNoIssue(t *testing.T) {
 		},
 		"applier stopped": func(_ *raftfsm.Report, r *Seen) { r.Report.Replica.SQLRunning = false },
 		"applier fails":   func(_ *raftfsm.Report, r *Seen) { r.Report.Replica.SQLError = "1062" },
-		"applier stands":  func(_ *raftfsm.Report, r *Seen) { r.Backlog, r.StalledFor = 1, raftfsm.ProgressLimit },
+		"applier stalled": func(_ *raftfsm.Report, r *Seen) { r.Backlog, r.StalledFor = 1, raftfsm.ProgressLimit },
 		"errant": func(_ *raftfsm.Report, r *Seen) {
 			r.Report.Executed = r.Report.Executed.Union(gtid.MustParse(uuid3 + ":1"))
 		},
-		"writable":           func(_ *raftfsm.Report, r *Seen) { r.Report.ReadOnly, r.Report.SuperReadOnly = false, false },
-		"mysqld hangs":       func(_ *raftfsm.Report, r *Seen) { r.Report.Mysqld = raftfsm.MysqldHung },
-		"a new mysqld state": func(_ *raftfsm.Report, r *Seen) { r.Report.Mysqld = "odd" },
-		"silent":             func(_ *raftfsm.Report, r *Seen) { r.Age = time.Minute },
-		"nobody attached":    func(p *raftfsm.Report, _ *Seen) { p.Attached = nil },
-		"semi-sync off":      func(p *raftfsm.Report, _ *Seen) { p.SourceOn = false },
-		"commits wait":       func(p *raftfsm.Report, _ *Seen) { p.Waiting, p.WaitingFor = 1, time.Minute },
+		"writable":            func(_ *raftfsm.Report, r *Seen) { r.Report.ReadOnly, r.Report.SuperReadOnly = false, false },
+		"mysqld hangs":        func(_ *raftfsm.Report, r *Seen) { r.Report.Mysqld = raftfsm.MysqldHung },
+		"a new mysqld state":  func(_ *raftfsm.Report, r *Seen) { r.Report.Mysqld = "odd" },
+		"silent":              func(_ *raftfsm.Report, r *Seen) { r.Age = time.Minute },
+		"no replica attached": func(p *raftfsm.Report, _ *Seen) { p.Attached = nil },
+		"semi-sync off":       func(p *raftfsm.Report, _ *Seen) { p.SourceOn = false },
+		"commits wait":        func(p *raftfsm.Report, _ *Seen) { p.Waiting, p.WaitingFor = 1, time.Minute },
 		"a stray acker": func(p *raftfsm.Report, _ *Seen) {
 			p.Attached = append(p.Attached, "44444444-4444-4444-4444-444444444444")
 		},

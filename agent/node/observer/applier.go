@@ -8,7 +8,7 @@ import (
 func (o *Observer) ForgetApplierError() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.applierErr = ""
+	o.applierErr = applierError{}
 	if o.status.Replica != nil {
 		c := *o.status.Replica
 		c.SQLError = mysqlctl.ReplicaError{}

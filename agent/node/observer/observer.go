@@ -97,51 +97,49 @@ type Observer struct {
 	// writable is the time until which the agent itself kept a replica writable. Earlier polls do not fence it.
 	writable atomic.Int64
 
-	mu              sync.Mutex
-	seen            bool // a poll of this mysqld has succeeded
-	status          mysqlctl.Status
-	at              time.Duration // time of the last answer
-	asked           time.Duration // when the first poll since the last answer was requested
-	awaited         bool          // a poll has been requested since the last answer
-	err             error         // error of the last poll
-	refused         error         // the error with which mysqld rejected the last poll; such a server is not hung
-	timedOut        bool          // a poll has timed out since the last successful one
-	dumping         bool          // mysqld is writing a core file
-	accounts        []string
-	locked          []string          // locked accounts
-	logins          []raftfsm.Problem // accounts that cannot log in
-	cluster         string
-	disabledEvents  int   // disabled scheduled events
-	acked           int64 // commits acknowledged so far
-	unwritable      unwritableTimer
-	speed           diskSpeed
-	ackedAt         time.Duration // when acked last grew, or no commit was waiting
-	noTx            int64         // unacknowledged commits when semi-sync was last configured; -1 until read
-	async           *asyncMark
-	recount         time.Duration      // polls that began before this time do not set noTx
-	slowAt          time.Duration      // when the accounts and the cluster ID were last read; 0 if never
-	stale           bool               // an order may have changed the accounts or the cluster ID
-	slowPostponed   time.Duration      // the accounts and the cluster ID are not reread before this time
-	applierErr      string             // the last error that stopped the applier
-	applierErrClass raftfsm.ErrorClass // its cause
-	applierErrAt    time.Duration      // when that error was last seen
-	disk            *raftfsm.Problem
-	diskAt          time.Duration // when the disk problem was first seen
-	probedAt        time.Duration // when the last finished probe of the disk began
-	stalledAt       time.Duration // when waiting commits last caused a probe of the disk
-	acks            ackMeter
-	progress        receiving
-	run             uint64 // incremented whenever the mysqld process or its data changes
-	changes         uint64 // counts the calls of Refresh
-	changesSeen     uint64 // changes when the last successful poll began
-	seq             uint64
-	last            raftfsm.Report
-	due             time.Duration // when the next report is due
-	idleInterval    time.Duration // report interval while idle; 0 for the default
-	alert           time.Duration // the idle interval does not apply before this time
-	changed         bool          // the last report contained a change, or came before busyUntil
-	busyUntil       time.Duration // shortly after the last change
-	resumed         time.Duration // when the agent itself resumed after a pause
+	mu             sync.Mutex
+	seen           bool // a poll of this mysqld has succeeded
+	status         mysqlctl.Status
+	at             time.Duration // time of the last answer
+	asked          time.Duration // when the first poll since the last answer was requested
+	awaited        bool          // a poll has been requested since the last answer
+	err            error         // error of the last poll
+	refused        error         // the error with which mysqld rejected the last poll; such a server is not hung
+	timedOut       bool          // a poll has timed out since the last successful one
+	dumping        bool          // mysqld is writing a core file
+	accounts       []string
+	locked         []string          // locked accounts
+	logins         []raftfsm.Problem // accounts that cannot log in
+	cluster        string
+	disabledEvents int   // disabled scheduled events
+	acked          int64 // commits acknowledged so far
+	unwritable     unwritableTimer
+	speed          diskSpeed
+	ackedAt        time.Duration // when acked last grew, or no commit was waiting
+	noTx           int64         // unacknowledged commits when semi-sync was last configured; -1 until read
+	async          *asyncMark
+	recount        time.Duration // polls that began before this time do not set noTx
+	slowAt         time.Duration // when the accounts and the cluster ID were last read; 0 if never
+	stale          bool          // an order may have changed the accounts or the cluster ID
+	slowPostponed  time.Duration // the accounts and the cluster ID are not reread before this time
+	applierErr     applierError  // the last one
+	disk           *raftfsm.Problem
+	diskAt         time.Duration // when the disk problem was first seen
+	probedAt       time.Duration // when the last finished probe of the disk began
+	stalledAt      time.Duration // when waiting commits last caused a probe of the disk
+	acks           ackMeter
+	progress       receiving
+	run            uint64 // incremented whenever the mysqld process or its data changes
+	changes        uint64 // counts the calls of Refresh
+	changesSeen    uint64 // changes when the last successful poll began
+	seq            uint64
+	last           raftfsm.Report
+	due            time.Duration // when the next report is due
+	idleInterval   time.Duration // report interval while idle; 0 for the default
+	alert          time.Duration // the idle interval does not apply before this time
+	changed        bool          // the last report contained a change, or came before busyUntil
+	busyUntil      time.Duration // shortly after the last change
+	resumed        time.Duration // when the agent itself resumed after a pause
 
 	next  chan struct{} // closed when the next poll is done
 	ask   chan struct{}
@@ -165,7 +163,7 @@ func (o *Observer) Invalidate() {
 	o.refused, o.timedOut = nil, false
 	o.accounts, o.locked, o.logins, o.cluster = nil, nil, nil, ""
 	o.ackedAt, o.noTx, o.acks = 0, -1, ackMeter{}
-	o.applierErr = ""
+	o.applierErr = applierError{}
 	if o.disk != nil && o.disk.Code == coded.CodeDiskWait { // the problem belonged to the previous process
 		o.disk = nil
 	}

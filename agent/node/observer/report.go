@@ -285,18 +285,26 @@ func (o *Observer) refusal() (unseen bool, err error) {
 // applierErrorHold is the longest that a restarted applier takes to hit the same error again.
 const applierErrorHold = 5 * time.Second
 
+// applierError is an error that stopped the applier.
+type applierError struct {
+	text  string
+	class raftfsm.ErrorClass
+	seen  time.Duration // when it was last seen
+}
+
 // holdApplierError keeps an applier error in the reports for applierErrorHold. Each START REPLICA clears the
 // error for a moment, even if the applier is about to fail again.
 func (o *Observer) holdApplierError(c *raftfsm.ReplicaReport, now time.Duration) {
 	switch {
 	case c == nil:
-		o.applierErr = ""
+		o.applierErr = applierError{}
 	case c.SQLError != "":
-		o.applierErr, o.applierErrClass, o.applierErrAt = c.SQLError, c.SQLClass, now
-	case now-o.applierErrAt < applierErrorHold:
-		c.SQLError, c.SQLClass = o.applierErr, o.applierErrClass
+		o.applierErr = applierError{text: c.SQLError, class: c.SQLClass, seen: now}
+	case now-o.applierErr.seen < applierErrorHold:
+		c.SQLError = o.applierErr.text
+		c.SQLClass = o.applierErr.class
 	default:
-		o.applierErr = ""
+		o.applierErr = applierError{}
 	}
 }
 
