@@ -26,13 +26,13 @@ import (
 	"ha/agent/node/lease"
 	"ha/agent/restart/shutdown"
 	"ha/agent/unattended"
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
 	"ha/internal/hostnames"
-	"ha/internal/raftnode"
 	"ha/internal/wire"
 	"ha/mysqlctl"
+	"ha/raftnode"
 )
 
 // Agent is one node's daemon. Build it with New, and run it once with Run.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ha/agent/node/nodetest"
-	"ha/internal/api"
+	"ha/api"
 	"ha/mysqlctl"
 )
 

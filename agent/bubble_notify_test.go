@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"ha/agent/notify"
-	"ha/internal/config"
+	"ha/config"
 	"ha/raftfsm"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ha/agent/node/nodetest"
-	"ha/internal/api"
+	"ha/api"
 	"ha/raftfsm"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 )
 
 // status returns the coordinator's status, or the zero value.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"ha/agent/membership/recovery"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
-	"ha/internal/raftnode"
 	"ha/raftfsm"
+	"ha/raftnode"
 )
 
 //ha:file none=test idle

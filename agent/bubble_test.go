@@ -16,7 +16,7 @@ import (
 
 	"ha/agent/localdb"
 	"ha/agent/node/nodetest"
-	"ha/internal/config"
+	"ha/config"
 	"ha/internal/polltest"
 	"ha/internal/wire/wiretest"
 	"ha/mysqlctl"

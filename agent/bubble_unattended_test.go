@@ -13,9 +13,9 @@ import (
 
 	"ha/agent/node/nodetest"
 	"ha/agent/unattended"
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/raftfsm"
 )
 

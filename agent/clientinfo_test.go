@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"ha/internal/api/locate"
-	"ha/internal/config"
+	"ha/api/locate"
+	"ha/config"
 	"ha/internal/crypt"
 )
 

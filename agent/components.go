@@ -29,7 +29,7 @@ import (
 	"ha/agent/secrets"
 	"ha/agent/transfer"
 	"ha/agent/witnessport"
-	"ha/internal/api/routing"
+	"ha/api/routing"
 	"ha/internal/wire"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"

@@ -14,12 +14,12 @@ import (
 
 	"ha/agent/cluster"
 	"ha/agent/node/lease"
-	"ha/internal/api/locate"
+	"ha/api/locate"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/raftnode"
 	"ha/internal/statefile"
 	"ha/raftfsm"
+	"ha/raftnode"
 )
 
 // openDataDir prepares the agent's directories and loads the node ID. fresh means that the ID is new.

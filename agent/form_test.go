@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"ha/agent/node/lease"
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
 	"ha/internal/polltest"
 	"ha/internal/porttest"
 	"ha/internal/wait"

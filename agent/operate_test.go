@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/internal/wire"
 	"ha/raftfsm"

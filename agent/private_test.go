@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"ha/internal/config"
+	"ha/config"
 	"ha/mysqlctl/datadir"
 )
 

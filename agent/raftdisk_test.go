@@ -13,10 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/agent/cluster"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
-	"ha/internal/raftnode"
-	"ha/internal/raftnode/state"
+	"ha/raftnode"
+	"ha/raftnode/state"
 )
 
 // smallDisk mounts a file system of 1 MB at dir.

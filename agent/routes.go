@@ -11,8 +11,8 @@ import (
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
 	"ha/agent/transfer"
-	"ha/internal/api"
-	"ha/internal/api/local"
+	"ha/api"
+	"ha/api/local"
 )
 
 // routes returns the API for callers that hold the cluster's secret. Once the node has joined, the routes of the

@@ -24,8 +24,8 @@ import (
 	"ha/agent/configure"
 	"ha/agent/localdb"
 	"ha/agent/node"
-	"ha/internal/config"
-	"ha/internal/config/host/hosttest"
+	"ha/config"
+	"ha/config/host/hosttest"
 	"ha/internal/wire"
 	"ha/mysqlctl/mysqltest"
 )

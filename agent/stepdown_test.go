@@ -10,10 +10,10 @@ import (
 	"ha/agent/coordinator"
 	"ha/agent/node/lease"
 	"ha/agent/restart/shutdown"
-	"ha/internal/api"
-	"ha/internal/api/local"
+	"ha/api"
+	"ha/api/local"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/wire"
 	"ha/raftfsm"
 )

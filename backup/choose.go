@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/internal/contain"
 	"ha/internal/wait"

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"ha/backup/objects"
+	"ha/config/settings"
 	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/internal/history"
-	"ha/internal/settings"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"

@@ -20,9 +20,9 @@ import (
 	"syscall"
 	"time"
 
+	"ha/api"
+	"ha/api/stream"
 	"ha/backup/engine"
-	"ha/internal/api"
-	"ha/internal/api/stream"
 	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/internal/wait"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"ha/internal/api"
-	"ha/internal/api/stream"
+	"ha/api"
+	"ha/api/stream"
 	"ha/internal/contain"
 	"ha/xtra"
 )

@@ -16,8 +16,8 @@ import (
 	"strings"
 	"time"
 
-	"ha/internal/api"
-	"ha/internal/api/stream"
+	"ha/api"
+	"ha/api/stream"
 	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/xtra"

@@ -17,9 +17,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"ha/api"
 	"ha/backup/objects"
 	"ha/backup/pack"
-	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/contain"
 	"ha/internal/crypt"

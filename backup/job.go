@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/raftfsm"
 	"ha/xtra"
 )

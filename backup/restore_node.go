@@ -8,10 +8,10 @@ import (
 	"os"
 	"path/filepath"
 
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
-	"ha/internal/raftnode"
+	"ha/raftnode"
 )
 
 // RestoreNode restores the backup and binary logs that r selects. The MySQL and agent data directories must be empty.

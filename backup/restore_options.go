@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
+	"ha/config"
+	"ha/config/settings"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/settings"
 	"ha/mysqlctl"
 	"ha/mysqlctl/option"
 	"ha/mysqlctl/variable"

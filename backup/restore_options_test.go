@@ -9,8 +9,8 @@ import (
 	"slices"
 	"testing"
 
-	"ha/internal/config"
-	"ha/internal/settings"
+	"ha/config"
+	"ha/config/settings"
 	"ha/mysqlctl"
 	"ha/mysqlctl/option"
 	"ha/xtra"

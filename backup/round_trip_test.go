@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/mysqlctl/mysqltest"
 	"ha/xtra"
 )

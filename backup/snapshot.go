@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ha/api"
+	"ha/api/stream"
 	"ha/backup/pack"
-	"ha/internal/api"
-	"ha/internal/api/stream"
 	"ha/internal/contain"
 	"ha/xtra"
 )

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"ha/api"
+	"ha/api/stream"
 	"ha/backup/pack"
-	"ha/internal/api"
-	"ha/internal/api/stream"
 	"ha/internal/coded"
 	"ha/internal/contain"
 	"ha/internal/wait"

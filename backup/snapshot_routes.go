@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"ha/internal/api"
-	"ha/internal/api/stream"
+	"ha/api"
+	"ha/api/stream"
 	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/internal/wait"

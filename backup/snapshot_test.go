@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/mysqlctl"
 	"ha/xtra"
 )

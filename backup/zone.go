@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"time"
 
+	"ha/config"
+	"ha/config/settings"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/settings"
 	"ha/mysqlctl"
 	"ha/xtra"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 	_ "time/tzdata" // the host may have no zone files
 
+	"ha/config/settings"
 	"ha/internal/coded"
-	"ha/internal/settings"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 	"ha/xtra"

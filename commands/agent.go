@@ -15,12 +15,12 @@ import (
 	"ha/agent"
 	"ha/agent/restart/shutdown"
 	"ha/agent/unattended"
+	"ha/api"
 	"ha/commands/takeover"
-	"ha/internal/api"
+	"ha/config"
+	"ha/config/host"
+	"ha/health/doctor"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
-	"ha/internal/doctor"
 )
 
 func agentCommand() *cli.Command {

@@ -9,11 +9,11 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent/cluster/rpc"
+	"ha/api"
 	"ha/backup/s3"
-	"ha/internal/api"
+	"ha/config"
+	"ha/config/settings"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/settings"
 )
 
 func backupConfigCommand() *cli.Command {

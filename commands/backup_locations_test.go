@@ -5,7 +5,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/raftfsm"
 )
 

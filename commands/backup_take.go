@@ -12,9 +12,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"ha/api"
 	"ha/backup"
 	"ha/backup/s3"
-	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/crypt"
 	"ha/internal/history"

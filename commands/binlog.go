@@ -11,11 +11,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"ha/api"
 	"ha/backup"
 	"ha/backup/archive"
 	"ha/backup/plan"
 	"ha/backup/search"
-	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/size"
 	"ha/raftfsm"

@@ -15,8 +15,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/wire"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"ha/api"
+	"ha/api/locate"
 	"ha/commands/sandbox"
-	"ha/internal/api"
-	"ha/internal/api/locate"
 )
 
 // completionTimeout limits the wait for node names after Tab is pressed.

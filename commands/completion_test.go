@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 )
 
 // completions returns the completion candidates for the last word of a line.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"ha/api"
 	"ha/backup"
-	"ha/internal/api"
 	"ha/internal/coded/codes"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent/cluster/rpc"
-	"ha/internal/api"
-	"ha/internal/api/locate"
+	"ha/api"
+	"ha/api/locate"
 )
 
 func configCommand() *cli.Command {

@@ -15,11 +15,11 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/urfave/cli/v2"
 
+	"ha/api"
+	"ha/api/locate"
 	"ha/commands/xenon"
-	"ha/internal/api"
-	"ha/internal/api/locate"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 )
 
 func configImportCommand() *cli.Command {

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 )
 
 // xenonFile writes a xenon.json whose my.cnf is on this host, and returns its path.

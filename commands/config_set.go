@@ -13,9 +13,9 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/coordinator"
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 )
 
 // configChange is the result of `ha config set`. Changed covers both the policy and the other settings.

@@ -12,7 +12,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/urfave/cli/v2"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/internal/wire"
 )

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"ha/agent/cluster/rpc"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/raftfsm"
 )

@@ -14,10 +14,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/internal/api"
-	"ha/internal/api/locate"
+	"ha/api"
+	"ha/api/locate"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 )
 
 func connectCommand() *cli.Command {

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 )
 
 func statusFile(t *testing.T, name string) (st api.Status) {

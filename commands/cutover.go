@@ -11,9 +11,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/config/login"
 	"ha/internal/coded"
-	"ha/internal/login"
 )
 
 // cutoverTime is the default timeout of `ha cutover`. It is this long because the agents may have

@@ -9,6 +9,6 @@
 //	completion*, man         shell completion and man pages
 //
 // The larger commands have packages below this one: sandbox, takeover, secret, writer (for `ha drill`) and xenon (for
-// `ha config import`). The issues and advice of `ha status` are worded in internal/status, and the refusals of requests
+// `ha config import`). The issues and advice of `ha status` are worded in health/status, and the refusals of requests
 // in agent/coordinator and raftfsm.
 package commands

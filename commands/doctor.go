@@ -8,10 +8,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/config/host"
+	"ha/health/doctor"
 	"ha/internal/coded"
-	"ha/internal/config/host"
-	"ha/internal/doctor"
 )
 
 func doctorCommand() *cli.Command {

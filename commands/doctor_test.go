@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/internal/api"
+	"ha/api"
 )
 
 func TestNoFindingsAreAnEmptyList(t *testing.T) {

@@ -10,10 +10,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"ha/api"
 	"ha/commands/writer"
-	"ha/internal/api"
+	"ha/health/status"
 	"ha/internal/coded"
-	"ha/internal/status"
 	"ha/internal/wait"
 )
 

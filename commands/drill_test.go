@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 )
 

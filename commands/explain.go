@@ -7,10 +7,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/internal/api"
-	"ha/internal/api/locate"
+	"ha/api"
+	"ha/api/locate"
+	"ha/health/status/explain"
 	"ha/internal/coded"
-	"ha/internal/status/explain"
 )
 
 func explainCommand() *cli.Command {

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/health/status/explain"
 	"ha/internal/coded"
-	"ha/internal/status/explain"
 )
 
 // Golden files: ../testdata/explain/NAME.json is rendered as NAME.txt.

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/internal/wire"
 )

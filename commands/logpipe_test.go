@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"ha/internal/config"
+	"ha/config"
 )
 
 // An unread log blocks no writer. Dropped lines are reported once reading resumes, and

@@ -8,9 +8,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent/notify"
+	"ha/config"
+	"ha/config/settings"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/settings"
 	"ha/internal/wire"
 )
 

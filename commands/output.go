@@ -12,8 +12,8 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sys/unix"
 
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/platform"
 )
 

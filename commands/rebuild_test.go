@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 )
 

@@ -11,11 +11,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/internal/api"
-	"ha/internal/api/local"
+	"ha/api"
+	"ha/api/local"
+	"ha/config"
+	"ha/health/status"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/status"
 	"ha/internal/wait"
 )
 

@@ -11,10 +11,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"ha/api"
 	"ha/backup"
-	"ha/internal/api"
+	"ha/config"
 	"ha/internal/coded/codes"
-	"ha/internal/config"
 )
 
 // The released interface stays compatible: commands, flags, codes, configuration keys and the

@@ -8,8 +8,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/internal/api"
-	"ha/internal/api/locate"
+	"ha/api"
+	"ha/api/locate"
 	"ha/internal/coded"
 )
 

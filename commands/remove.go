@@ -3,7 +3,7 @@ package commands
 import (
 	"github.com/urfave/cli/v2"
 
-	"ha/internal/api"
+	"ha/api"
 )
 
 func removeCommand() *cli.Command {

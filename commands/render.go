@@ -12,9 +12,9 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/health/status"
 	"ha/internal/coded"
-	"ha/internal/status"
 	"ha/raftfsm"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
-	"ha/internal/status"
-	"ha/internal/status/explain"
+	"ha/health/status"
+	"ha/health/status/explain"
 	"ha/raftfsm"
 )
 

@@ -9,7 +9,7 @@ import (
 	pretty "github.com/jedib0t/go-pretty/v6/progress"
 	"github.com/jedib0t/go-pretty/v6/table"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/size"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
-	"ha/internal/api"
-	"ha/internal/status"
+	"ha/api"
+	"ha/health/status"
 )
 
 // routerTable returns the table of routers, or "" if there are none.

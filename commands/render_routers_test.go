@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ha/internal/api"
+	"ha/api"
 )
 
 func TestRenderRouters(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"ha/internal/api"
+	"ha/api"
 )
 
 // zoneLines states for each zone whether the cluster would survive its loss.

@@ -11,7 +11,7 @@ import (
 
 	"ha/backup"
 	"ha/backup/plan"
-	"ha/internal/config"
+	"ha/config"
 	"ha/internal/size"
 	"ha/xtra"
 )

@@ -18,8 +18,8 @@ import (
 	"ha/backup/tables"
 	"ha/backup/tables/tablecopy"
 	"ha/commands/writer"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/mysqlctl"
 	"ha/mysqlctl/conn"
 )

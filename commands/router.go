@@ -7,8 +7,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/size"
 	"ha/router"
 )

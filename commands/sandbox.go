@@ -10,10 +10,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"ha/api/locate"
 	"ha/commands/sandbox"
-	"ha/internal/api/locate"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 )
 
 func sandboxCommand() *cli.Command {

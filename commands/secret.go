@@ -8,9 +8,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"ha/api"
+	"ha/api/locate"
 	rotation "ha/commands/secret"
-	"ha/internal/api"
-	"ha/internal/api/locate"
 	"ha/internal/wire"
 )
 

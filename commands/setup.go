@@ -14,8 +14,8 @@ import (
 
 	"ha/backup"
 	"ha/commands/setup"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 )
 
 func setupCommand() *cli.Command {

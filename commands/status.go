@@ -12,7 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent/unattended"
-	"ha/internal/api/locate"
+	"ha/api/locate"
 	"ha/internal/coded"
 )
 

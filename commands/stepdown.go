@@ -7,8 +7,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent/restart/shutdown"
-	"ha/internal/api"
-	"ha/internal/config"
+	"ha/api"
+	"ha/config"
 )
 
 // stepDownTimeout is the default time to wait for a switchover. The timeout in the systemd

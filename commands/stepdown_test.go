@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"ha/internal/api"
+	"ha/api"
 )
 
 // A typo added to the configuration after the agent started must not prevent the switchover.

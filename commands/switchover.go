@@ -9,7 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/wait"
 )
 

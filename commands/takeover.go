@@ -11,9 +11,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/agent"
+	"ha/api/local"
 	"ha/commands/takeover"
-	"ha/internal/api/local"
-	"ha/internal/config"
+	"ha/config"
 )
 
 func takeoverCommand() *cli.Command {

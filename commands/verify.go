@@ -9,9 +9,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/health/verify"
 	"ha/internal/coded"
-	"ha/internal/verify"
 )
 
 func verifyCommand() *cli.Command {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/polltest"
 	"ha/lab/load"
 	"ha/mysqlctl/gtid"

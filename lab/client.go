@@ -11,8 +11,8 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"ha/api"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 	"ha/internal/polltest"
 	"ha/internal/wire"
 	"ha/lab/hosts"

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/polltest"
 	"ha/lab"
 	"ha/lab/load"

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/polltest"
 	"ha/lab"
 	"ha/mysqlctl/mysqltest"

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/lab"
 	"ha/lab/load"
 	"ha/raftfsm"

@@ -21,8 +21,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ha/api"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 	"ha/internal/wire"
 	"ha/lab/hosts"
 	"ha/lab/mycnf"

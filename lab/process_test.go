@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/lab"
 	"ha/raftfsm"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"ha/api"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 	"ha/lab/load"
 	"ha/mysqlctl/mysqltest"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/lab"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"

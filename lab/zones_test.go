@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/lab"
 	"ha/lab/load"

@@ -3,8 +3,8 @@
 // goroutine, randomness or Raft library. Time enters as ages in a View, and evidence as Answers to Orders.
 //
 // Every choice for the cluster is made here: whether, when and on which node. Package agent/coordinator runs the
-// decisions, agent/node executes the orders, and internal/status describes the result. Raft itself is in
-// internal/raftnode.
+// decisions, agent/node executes the orders, and health/status describes the result. Raft itself is in
+// raftnode.
 //
 // There are two entry points. Machine.Apply changes the State by one committed Command. Decide reads a State
 // and a View, and returns the commands to commit and the orders to send. The rule is "record, then act": an

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 )
 
 // Defaults of [Options].

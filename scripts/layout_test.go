@@ -71,34 +71,34 @@ var rules = map[string]rule{
 	"backup/tables/tablecopy": {layer: 1, also: "mysqlctl/flavor mysqlctl/flavor/detect mysqlctl/conn"},
 	"mysqlctl/temporary":      {layer: 1, also: "mysqlctl"},
 	"mysqlctl/mysqltest":      {layer: 1, also: "mysqlctl mysqlctl/*"},
-	"internal/raftnode":       {layer: 1, also: "raftfsm internal/wire"},
+	"raftnode":                {layer: 1, also: "raftfsm internal/wire"},
 
 	// Configuration and the protocol.
-	"internal/config":      {layer: 2},
-	"internal/config/host": {layer: 2, also: "internal/config"},
-	"internal/login":       {layer: 2, also: "internal/config"},
-	"internal/settings":    {layer: 2, also: "internal/config"},
-	"internal/api":         {layer: 2},
-	"internal/api/local":   {layer: 2, also: "internal/api internal/config"},
-	"internal/api/locate":  {layer: 2, also: "internal/api internal/config"},
-	"internal/api/stream":  {layer: 2, also: "internal/api"},
-	"internal/api/routing": {layer: 2, also: "internal/api"},
+	"config":          {layer: 2},
+	"config/host":     {layer: 2, also: "config"},
+	"config/login":    {layer: 2, also: "config"},
+	"config/settings": {layer: 2, also: "config"},
+	"api":             {layer: 2},
+	"api/local":       {layer: 2, also: "api config"},
+	"api/locate":      {layer: 2, also: "api config"},
+	"api/stream":      {layer: 2, also: "api"},
+	"api/routing":     {layer: 2, also: "api"},
 
 	// Features that the client uses too.
-	"internal/status":         {layer: 3},
-	"internal/status/explain": {layer: 3, also: "internal/status"},
-	"internal/doctor":         {layer: 3, also: "backup/engine"},
-	"internal/verify":         {layer: 3},
-	"backup/engine":           {layer: 3},
-	"backup/objects":          {layer: 3},
-	"backup/archive":          {layer: 3, also: "backup/objects"},
-	"backup/plan":             {layer: 3, also: "backup/archive"},
-	"backup/search":           {layer: 3, also: "backup/archive"},
-	"backup/pack":             {layer: 3, also: "backup/objects"},
-	"backup":                  {layer: 3, also: "backup/archive backup/engine backup/objects backup/pack backup/plan"},
-	"backup/s3":               {layer: 3, also: "backup backup/archive backup/objects backup/pack backup/s3"},
-	"backup/tables":           {layer: 3},
-	"backup/scheduler":        {layer: 3, also: "backup backup/*"},
+	"health/status":         {layer: 3},
+	"health/status/explain": {layer: 3, also: "health/status"},
+	"health/doctor":         {layer: 3, also: "backup/engine"},
+	"health/verify":         {layer: 3},
+	"backup/engine":         {layer: 3},
+	"backup/objects":        {layer: 3},
+	"backup/archive":        {layer: 3, also: "backup/objects"},
+	"backup/plan":           {layer: 3, also: "backup/archive"},
+	"backup/search":         {layer: 3, also: "backup/archive"},
+	"backup/pack":           {layer: 3, also: "backup/objects"},
+	"backup":                {layer: 3, also: "backup/archive backup/engine backup/objects backup/pack backup/plan"},
+	"backup/s3":             {layer: 3, also: "backup backup/archive backup/objects backup/pack backup/s3"},
+	"backup/tables":         {layer: 3},
+	"backup/scheduler":      {layer: 3, also: "backup backup/*"},
 
 	// The router. Only link knows about agents.
 	"router/protocol": {layer: 3, only: true},
@@ -177,11 +177,22 @@ func (r rule) allows(dir string) bool {
 	return ok && other.layer < r.layer && (!r.only || other.layer == 0)
 }
 
+// directoryOrder lists the product's directories of the top level. Each imports only those before it, and mysqlctl/gtid.
+var directoryOrder = []string{
+	"internal", "raftfsm", "mysqlctl", "gossip", "vip", "xtra", "raftnode",
+	"config", "api", "backup", "health", "router", "agent", "commands",
+}
+
 // topLevel lists the directories that the repository may have.
-var topLevel = []string{
-	"agent", "gossip", "mysqlctl", "raftfsm", "testdata", "vip", "xtra",
-	"backup", "commands", "router",
-	"internal", "lab", "docs", "deploy", "scripts", ".ci",
+var topLevel = append([]string{"testdata", "lab", "docs", "deploy", "scripts", ".ci"}, directoryOrder...)
+
+// runsBackward reports whether an import goes from one directory of the top level to a later one.
+func runsBackward(from, to string) bool {
+	place := func(dir string) int {
+		top, _, _ := strings.Cut(dir, "/")
+		return slices.Index(directoryOrder, top)
+	}
+	return from != "" && to != "mysqlctl/gtid" && place(from) < place(to)
 }
 
 // source is one parsed Go file.
@@ -244,6 +255,8 @@ func checkImports(sources []source) []string {
 				if !s.test() && !isTestHelper(s.pkg()) {
 					bad = append(bad, fmt.Sprintf("%s: %s is for tests only", s.at(spec), imported))
 				}
+			case !s.test() && runsBackward(s.pkg(), dir):
+				bad = append(bad, fmt.Sprintf("%s: %s is in a later directory than %s", s.at(spec), imported, s.pkg()))
 			case own.allows(dir), s.test() && ruled && other.layer == own.layer:
 			default:
 				bad = append(bad, fmt.Sprintf("%s: %s must not import %s", s.at(spec), s.pkg(), imported))
@@ -454,7 +467,9 @@ func TestCheckImports(t *testing.T) {
 		{"backup/x.go", "ha/agent/node", false},
 		{"backup/x.go", "ha/backup/archive", true},
 		{"backup/archive/x.go", "ha/backup", false},
-		{"internal/config/x.go", "ha/internal/status", false},
+		{"config/x.go", "ha/health/status", false},
+		{"backup/x.go", "ha/api", true},
+		{"internal/wire/x.go", "ha/mysqlctl/option", false},
 		{"raftfsm/state.go", "ha/mysqlctl/gtid", true},
 		{"raftfsm/state.go", "ha/mysqlctl", false},
 		{"raftfsm/state.go", "ha/mysqlctl/gtidx", false},

@@ -16,7 +16,7 @@ import (
 	"ha/agent/component"
 	"ha/agent/node"
 	"ha/agent/node/mysqld"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"ha/backup"
+	"ha/config/settings"
 	"ha/internal/coded"
-	"ha/internal/settings"
 	"ha/internal/wait"
 	"ha/mysqlctl/gtid"
 )

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"os"
 
-	"ha/internal/config"
+	"ha/config"
 	"ha/internal/statefile"
 )
 

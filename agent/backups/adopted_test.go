@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ha/agent/component"
-	"ha/internal/config"
+	"ha/config"
 )
 
 func TestAdoptedScheduleStaysOffUntilItIsEdited(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ha/agent/cluster/rpc"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
-	"ha/internal/settings"
+	"ha/api"
+	"ha/config/settings"
 	"ha/raftfsm"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"ha/agent/component"
-	"ha/internal/config"
+	"ha/config"
 	"ha/raftfsm"
 )
 

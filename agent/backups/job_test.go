@@ -7,9 +7,9 @@ import (
 
 	"ha/agent/component"
 	"ha/backup"
-	"ha/internal/config"
+	"ha/config"
+	"ha/config/settings"
 	"ha/internal/history"
-	"ha/internal/settings"
 	"ha/internal/wire"
 	"ha/raftfsm"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ha/backup"
-	"ha/internal/settings"
+	"ha/config/settings"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

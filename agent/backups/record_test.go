@@ -7,7 +7,7 @@ import (
 
 	"ha/agent/component"
 	"ha/backup"
-	"ha/internal/settings"
+	"ha/config/settings"
 	"ha/raftfsm"
 )
 

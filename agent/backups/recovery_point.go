@@ -12,7 +12,7 @@ import (
 	"ha/backup"
 	"ha/backup/archive"
 	"ha/backup/plan"
-	"ha/internal/config"
+	"ha/config"
 	"ha/internal/history"
 	"ha/internal/wait"
 	"ha/raftfsm"

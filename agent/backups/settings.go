@@ -18,14 +18,14 @@ import (
 	"time"
 
 	"ha/agent/cluster/rpc"
+	"ha/api"
 	"ha/backup"
 	"ha/backup/objects"
 	"ha/backup/s3"
-	"ha/internal/api"
+	"ha/config"
+	"ha/config/host"
+	"ha/config/settings"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
-	"ha/internal/settings"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

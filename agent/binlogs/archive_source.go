@@ -7,8 +7,8 @@ import (
 	"errors"
 	"time"
 
+	"ha/api/local"
 	"ha/backup/archive"
-	"ha/internal/api/local"
 	"ha/internal/coded"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"

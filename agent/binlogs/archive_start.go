@@ -10,7 +10,7 @@ import (
 
 	"ha/backup/archive"
 	"ha/backup/plan"
-	"ha/internal/config"
+	"ha/config"
 	"ha/internal/history"
 	"ha/mysqlctl/gtid"
 )

@@ -13,9 +13,9 @@ import (
 	"net/http"
 
 	"ha/agent/component"
-	"ha/internal/api"
-	"ha/internal/api/local"
-	"ha/internal/api/stream"
+	"ha/api"
+	"ha/api/local"
+	"ha/api/stream"
 	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/mysqlctl"
 )
 

@@ -5,10 +5,10 @@ import (
 	"net/http"
 
 	"ha/agent/component"
+	"ha/api"
 	"ha/backup/search"
-	"ha/internal/api"
+	"ha/health/verify"
 	"ha/internal/coded"
-	"ha/internal/verify"
 	"ha/mysqlctl"
 )
 

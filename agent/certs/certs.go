@@ -18,7 +18,7 @@ import (
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
 	"ha/agent/node/mysqld"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"

@@ -1,7 +1,7 @@
 package certs
 
 import (
-	"ha/internal/api/routing"
+	"ha/api/routing"
 	"ha/raftfsm"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"ha/agent/component"
-	"ha/internal/api/routing"
+	"ha/api/routing"
 )
 
 // A router asks each agent about its own node too, and a witness has no mysqld to look at.

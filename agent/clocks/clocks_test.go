@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ha/agent/component"
-	"ha/internal/config"
+	"ha/config"
 	"ha/raftfsm"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/raftfsm"
 )
 

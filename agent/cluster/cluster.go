@@ -3,8 +3,8 @@
 // coordinator while this node is the Raft leader. It also answers an agent's questions about the cluster when there is
 // no coordinator. Start at cluster.go.
 //
-// Joining is in agent/membership, and Raft itself in internal/raftnode. This package collects the input of `ha status`;
-// internal/status evaluates it.
+// Joining is in agent/membership, and Raft itself in raftnode. This package collects the input of `ha status`;
+// health/status evaluates it.
 package cluster
 
 import (
@@ -17,14 +17,14 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/coordinator"
+	"ha/api"
 	"ha/gossip"
-	"ha/internal/api"
+	"ha/health/status/explain"
 	"ha/internal/hostnames"
-	"ha/internal/raftnode"
-	"ha/internal/raftnode/state"
-	"ha/internal/status/explain"
 	"ha/internal/wire"
 	"ha/raftfsm"
+	"ha/raftnode"
+	"ha/raftnode/state"
 )
 
 // Conn is this agent's connection to its cluster. It implements [component.Cluster].

@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"ha/agent/component"
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/raftnode"
-	"ha/internal/raftnode/state"
 	"ha/raftfsm"
+	"ha/raftnode"
+	"ha/raftnode/state"
 )
 
 func TestEventsQuery(t *testing.T) {

@@ -10,12 +10,12 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/coordinator"
-	"ha/internal/api"
-	"ha/internal/api/local"
+	"ha/api"
+	"ha/api/local"
 	"ha/internal/coded"
-	"ha/internal/raftnode"
 	"ha/internal/wait"
 	"ha/raftfsm"
+	"ha/raftnode"
 )
 
 // newCoordinator returns a coordinator that is connected to Raft and can send orders.

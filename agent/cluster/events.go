@@ -7,8 +7,8 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/coordinator"
-	"ha/internal/api"
-	"ha/internal/status/explain"
+	"ha/api"
+	"ha/health/status/explain"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

@@ -10,11 +10,11 @@ import (
 	"slices"
 	"sync"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/hostnames"
-	"ha/internal/raftnode/state"
 	"ha/internal/wire"
 	"ha/raftfsm"
+	"ha/raftnode/state"
 )
 
 // memberTransport detects requests that were sent to one member's address and reached another node. That happens

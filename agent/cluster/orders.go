@@ -8,7 +8,7 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/coordinator"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/raftfsm"
 )

@@ -12,11 +12,11 @@ import (
 
 	"ha/internal/coded"
 	"ha/internal/coded/codes"
-	"ha/internal/raftnode"
-	"ha/internal/raftnode/state"
 	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/raftfsm"
+	"ha/raftnode"
+	"ha/raftnode/state"
 )
 
 // RaftError explains to an operator why Raft cannot start or continue.

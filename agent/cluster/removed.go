@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"ha/agent/cluster/rpc"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/internal/wire"
 	"ha/raftfsm"

@@ -11,9 +11,9 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/coordinator"
-	"ha/internal/api"
+	"ha/api"
+	"ha/health/status"
 	"ha/internal/coded"
-	"ha/internal/status"
 	"ha/internal/wire"
 	"ha/raftfsm"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"ha/agent/cluster/rpc"
-	"ha/internal/api"
-	"ha/internal/status"
+	"ha/api"
+	"ha/health/status"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

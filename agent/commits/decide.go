@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/internal/api/routing"
+	"ha/api/routing"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api/routing"
+	"ha/api/routing"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"

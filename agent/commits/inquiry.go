@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"ha/agent/cluster/rpc"
-	"ha/internal/api"
-	"ha/internal/api/routing"
+	"ha/api"
+	"ha/api/routing"
 	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"

@@ -37,8 +37,8 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/internal/api"
-	"ha/internal/api/routing"
+	"ha/api"
+	"ha/api/routing"
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/raftfsm"

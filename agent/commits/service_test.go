@@ -11,7 +11,7 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/internal/api/routing"
+	"ha/api/routing"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
 )

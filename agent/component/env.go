@@ -10,9 +10,9 @@ import (
 
 	"ha/agent/node/mysqld"
 	"ha/agent/node/supervisor"
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
 	"ha/internal/hostnames"
 	"ha/internal/wire"
 	"ha/mysqlctl"

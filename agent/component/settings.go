@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"sync"
 
-	"ha/internal/config"
+	"ha/config"
 	"ha/internal/contain"
 )
 

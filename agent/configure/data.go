@@ -7,7 +7,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/mysqlctl/option"
 	"ha/raftfsm"
 )

@@ -11,10 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/option"

@@ -18,9 +18,9 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/node/mysqld"
-	"ha/internal/api"
-	"ha/internal/config"
-	"ha/internal/config/host"
+	"ha/api"
+	"ha/config"
+	"ha/config/host"
 	"ha/mysqlctl"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/option"

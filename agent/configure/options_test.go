@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"ha/agent/node/mysqld"
-	"ha/internal/config"
-	"ha/internal/config/host"
-	"ha/internal/settings"
+	"ha/config"
+	"ha/config/host"
+	"ha/config/settings"
 	"ha/mysqlctl"
 	"ha/mysqlctl/option"
 	"ha/mysqlctl/variable"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/internal/config"
+	"ha/config"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

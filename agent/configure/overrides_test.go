@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ha/agent/node/mysqld"
-	"ha/internal/settings"
+	"ha/config/settings"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
 	"ha/raftfsm"

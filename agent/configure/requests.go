@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"ha/agent/cluster/rpc"
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
+	"ha/config/settings"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/settings"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"

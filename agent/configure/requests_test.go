@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"ha/agent/cluster/rpc"
-	"ha/internal/config"
-	"ha/internal/settings"
+	"ha/config"
+	"ha/config/settings"
 	"ha/raftfsm"
 )
 

@@ -1,7 +1,7 @@
 // Package configure gives this host the cluster-wide options of mysqld, notifications and HTTP endpoints. service.go
 // follows the replicated state, options.go and start.go apply the options to mysqld, and requests.go serves `ha config`.
 //
-// internal/config decides which keys can be cluster-wide, and internal/settings stores them. The backup settings are in
+// Package config decides which keys can be cluster-wide, and config/settings stores them. The backup settings are in
 // agent/backups, and the policy is in raftfsm.
 package configure
 
@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 
 	"ha/agent/component"
+	"ha/config/settings"
 	"ha/internal/coded"
-	"ha/internal/settings"
 	"ha/internal/wire"
 	"ha/raftfsm"
 )

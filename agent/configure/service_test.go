@@ -8,9 +8,9 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/node/mysqld"
-	"ha/internal/config"
-	"ha/internal/config/host"
-	"ha/internal/settings"
+	"ha/config"
+	"ha/config/host"
+	"ha/config/settings"
 	"ha/internal/wire"
 	"ha/mysqlctl"
 	"ha/mysqlctl/option"

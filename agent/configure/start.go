@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"ha/internal/config/host"
+	"ha/config/host"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/option"

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"ha/agent/cluster/rpc"
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/conn"

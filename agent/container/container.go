@@ -3,7 +3,7 @@
 // package detects a container, and checks its user, mounts and capabilities (prepare.go).
 //
 // Forwarding signals and reaping orphans is in internal/pid1, and configuration by environment variables in
-// internal/config.
+// package config.
 package container
 
 import (

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/fsutil"
 )
 

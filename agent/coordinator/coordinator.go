@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"ha/internal/coded"
-	"ha/internal/raftnode/state"
 	"ha/internal/wait"
 	"ha/raftfsm"
+	"ha/raftnode/state"
 )
 
 const (

@@ -13,9 +13,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"ha/internal/api"
-	"ha/internal/raftnode/state"
+	"ha/api"
 	"ha/raftfsm"
+	"ha/raftnode/state"
 )
 
 // oneNodeGroup is an in-process Raft group for tests of the coordinator's loop. It records the order of calls.

@@ -5,9 +5,9 @@ package coordinator
 import (
 	"fmt"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/health/status"
 	"ha/internal/coded"
-	"ha/internal/status"
 	"ha/raftfsm"
 )
 

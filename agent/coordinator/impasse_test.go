@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"

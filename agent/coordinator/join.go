@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/raftfsm"
 )

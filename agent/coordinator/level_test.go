@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/raftfsm"
 )
 

@@ -3,7 +3,7 @@ package coordinator
 import (
 	"context"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/raftfsm"
 )

@@ -5,7 +5,7 @@ package coordinator
 import (
 	"slices"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/raftfsm"
 )

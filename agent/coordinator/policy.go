@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/raftfsm"
 )
 

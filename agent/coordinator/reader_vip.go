@@ -3,7 +3,7 @@ package coordinator
 import (
 	"time"
 
-	"ha/internal/status"
+	"ha/health/status"
 	"ha/raftfsm"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/size"
 	"ha/raftfsm"
 )

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"ha/config"
 	"ha/internal/coded"
 	"ha/internal/coded/codes"
-	"ha/internal/config"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"

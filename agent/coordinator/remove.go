@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/health/status"
 	"ha/internal/coded"
-	"ha/internal/status"
 	"ha/raftfsm"
 )
 

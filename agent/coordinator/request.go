@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/health/status"
 	"ha/internal/coded"
-	"ha/internal/status"
 	"ha/raftfsm"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl/gtid"

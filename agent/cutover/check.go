@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/config/host"
+	"ha/health/verify"
 	"ha/internal/coded"
-	"ha/internal/config/host"
-	"ha/internal/verify"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"

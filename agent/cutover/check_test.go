@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"ha/agent/component"
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

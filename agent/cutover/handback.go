@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/health/verify"
 	"ha/internal/coded"
-	"ha/internal/verify"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"

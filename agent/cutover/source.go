@@ -6,8 +6,8 @@ import (
 	"context"
 	"time"
 
-	"ha/internal/api/local"
-	"ha/internal/verify"
+	"ha/api/local"
+	"ha/health/verify"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

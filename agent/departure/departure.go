@@ -12,7 +12,7 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/raftfsm"

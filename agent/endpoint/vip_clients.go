@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"ha/agent/cluster/rpc"
-	"ha/internal/api"
+	"ha/api"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config/host"
 	"ha/internal/wait"
 	"ha/raftfsm"
 	"ha/vip"

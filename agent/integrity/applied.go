@@ -5,8 +5,8 @@ package integrity
 import (
 	"context"
 
-	"ha/internal/api"
-	"ha/internal/verify"
+	"ha/api"
+	"ha/health/verify"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

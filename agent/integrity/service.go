@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"ha/agent/component"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/internal/statefile"
 	"ha/mysqlctl"

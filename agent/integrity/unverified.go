@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"ha/agent/node/rebuild"
-	"ha/internal/api"
-	"ha/internal/config/host"
+	"ha/api"
+	"ha/config/host"
+	"ha/health/verify"
 	"ha/internal/statefile"
-	"ha/internal/verify"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 )
 
 func TestOperatorsComparisonEndsThePause(t *testing.T) {

@@ -3,7 +3,7 @@
 //
 // It detects GTID resets, imports and writes with sql_log_bin=0 (imports.go), and decides when a replica's data are
 // compared with the primary's (suspects.go, unverified.go). Start at watcher.go. The comparison itself is in
-// internal/verify, and errant transactions are found in raftfsm.
+// health/verify, and errant transactions are found in raftfsm.
 package integrity
 
 import (

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"ha/agent/component"
-	"ha/internal/config"
+	"ha/config"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

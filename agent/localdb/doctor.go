@@ -8,11 +8,11 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/internal/api"
+	"ha/api"
+	"ha/config/settings"
+	"ha/health/doctor"
+	"ha/health/status"
 	"ha/internal/coded"
-	"ha/internal/doctor"
-	"ha/internal/settings"
-	"ha/internal/status"
 	"ha/mysqlctl"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"ha/agent/cluster/rpc"
-	"ha/internal/api"
+	"ha/api"
+	"ha/health/doctor"
 	"ha/internal/coded"
-	"ha/internal/doctor"
 	"ha/mysqlctl/option"
 	"ha/mysqlctl/variable"
 	"ha/raftfsm"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ha/agent/cluster/rpc"
-	"ha/internal/api"
-	"ha/internal/doctor"
+	"ha/api"
+	"ha/health/doctor"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

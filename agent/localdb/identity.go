@@ -8,7 +8,7 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/node/mysqld"
-	"ha/internal/config/host"
+	"ha/config/host"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
 )

@@ -9,8 +9,8 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/node/mysqld"
-	"ha/internal/config"
-	"ha/internal/config/host"
+	"ha/config"
+	"ha/config/host"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

@@ -3,7 +3,7 @@
 // and the choice of how root logs in to a new server: by socket, or else without a password. It also answers
 // `ha doctor` for this node. Start at server.go.
 //
-// agent/node/supervisor decides when mysqld starts, internal/config/host chooses its paths and user, and mysqlctl
+// agent/node/supervisor decides when mysqld starts, config/host chooses its paths and user, and mysqlctl
 // builds its command line and runs the initialization.
 package localdb
 
@@ -17,8 +17,8 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/node/mysqld"
-	"ha/internal/config"
-	"ha/internal/config/host"
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/fsutil"
 	"ha/mysqlctl"
 	"ha/mysqlctl/temporary"

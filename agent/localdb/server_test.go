@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ha/agent/node/mysqld"
-	"ha/internal/config"
+	"ha/config"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )

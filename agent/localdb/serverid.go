@@ -10,9 +10,9 @@ import (
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
 	"ha/agent/node/mysqld"
-	"ha/internal/api"
+	"ha/api"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config/host"
 	"ha/mysqlctl"
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"ha/agent/component"
+	"ha/api/local"
 	"ha/backup"
-	"ha/internal/api/local"
-	"ha/internal/config/host"
+	"ha/config/host"
 	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/mysqlctl"

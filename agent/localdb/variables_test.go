@@ -12,7 +12,7 @@ import (
 
 	"ha/agent/cluster"
 	"ha/agent/component"
-	"ha/internal/config"
+	"ha/config"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

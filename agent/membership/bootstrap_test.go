@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ha/agent/component"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/mysqlctl/mysqltest"
 	"ha/mysqlctl/process"
 )

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"ha/agent/cluster/rpc"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/internal/statefile"
 )

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"ha/agent/component"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/raftfsm"
 )
 

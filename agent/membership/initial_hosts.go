@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"ha/agent/cluster/rpc"
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
-	"ha/internal/raftnode/bootstrap"
 	"ha/internal/wait"
 	"ha/internal/wire"
+	"ha/raftnode/bootstrap"
 )
 
 // candidacy tells another initial host whether this agent is also waiting to bootstrap a cluster.

@@ -2,7 +2,7 @@
 // membership.go, which chooses at startup between resuming, joining (join.go) and bootstrapping (bootstrap.go).
 //
 // This is the joining node's side: agent/coordinator admits and removes members, and raftfsm decides which of them
-// vote. internal/raftnode/bootstrap chooses the initial host that bootstraps.
+// vote. raftnode/bootstrap chooses the initial host that bootstraps.
 package membership
 
 import (
@@ -17,8 +17,8 @@ import (
 	"ha/agent/cluster"
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
+	"ha/api"
 	"ha/gossip"
-	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/statefile"
 	"ha/internal/wait"

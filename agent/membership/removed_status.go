@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"ha/agent/cluster"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 )
 

@@ -3,7 +3,7 @@ package membership
 import (
 	"testing"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ha/agent/component"
-	"ha/internal/config"
+	"ha/config"
 	"ha/internal/statefile"
 	"ha/internal/statefile/statetest"
 )

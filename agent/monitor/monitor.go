@@ -2,7 +2,7 @@
 // values, and decides which role load balancers see, also during a switchover. Start at monitor.go.
 //
 // The HTTP handlers are in package web, and the metrics are defined in package metrics. The cluster's health is
-// computed in internal/status.
+// computed in health/status.
 package monitor
 
 import (
@@ -18,11 +18,11 @@ import (
 	"ha/agent/coordinator"
 	"ha/agent/monitor/metrics"
 	"ha/agent/monitor/web"
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
+	"ha/health/status"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/contain"
-	"ha/internal/status"
 	"ha/internal/wait"
 	"ha/internal/wire"
 	"ha/raftfsm"

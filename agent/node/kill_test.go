@@ -72,7 +72,7 @@ func TestOnlyTheGateKills(t *testing.T) {
 		})
 		return nil
 	}
-	for _, dir := range []string{"agent", "backup", "commands", "internal", "mysqlctl", "xtra"} {
+	for _, dir := range []string{"agent", "api", "backup", "commands", "config", "health", "internal", "mysqlctl", "raftnode", "xtra"} {
 		if err := filepath.WalkDir(filepath.Join("../..", dir), check); err != nil {
 			t.Fatal(err)
 		}

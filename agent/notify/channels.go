@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
-	"ha/internal/api"
-	"ha/internal/config"
+	"ha/api"
+	"ha/config"
 )
 
 // Channels returns the configured notification channels.

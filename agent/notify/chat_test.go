@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 )
 
 func TestWebhookBody(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/internal/coded/codes"
 	"ha/raftfsm"

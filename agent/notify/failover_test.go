@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/raftfsm"
 )
 

@@ -2,7 +2,7 @@
 // notification is sent once, even if the coordinator changes. It goes to a command, a webhook or a chat service.
 //
 // Start at service.go. watch.go decides what is worth a notification, and delivery.go when to send or retry it. The
-// issues come from internal/status.
+// issues come from health/status.
 package notify
 
 import (
@@ -13,7 +13,7 @@ import (
 	"time"
 	"unicode"
 
-	"ha/internal/api"
+	"ha/api"
 )
 
 // Event is the kind of occurrence that a notification reports.

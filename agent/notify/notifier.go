@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/contain"
 	"ha/internal/wait"
 	"ha/raftfsm"

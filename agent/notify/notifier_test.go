@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 )
 
 // fixture has notifiers that share an Outbox; one of them is responsible for sending.

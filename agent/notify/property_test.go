@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"ha/internal/api"
+	"ha/api"
 )
 
 // world has agents that share an Outbox, at most one of which may send, and a recipient.

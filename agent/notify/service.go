@@ -8,9 +8,9 @@ import (
 
 	"ha/agent/cluster"
 	"ha/agent/component"
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/statefile"
 	"ha/raftfsm"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 )
 
 // Watch decides when an issue has lasted long enough to be reported, or has been gone long enough to count as

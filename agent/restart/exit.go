@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ha/agent/restart/shutdown"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/wait"
 )
 

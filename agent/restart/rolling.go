@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/raftfsm"

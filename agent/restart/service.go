@@ -14,9 +14,9 @@ import (
 	"ha/agent/component"
 	"ha/agent/node/supervisor"
 	"ha/agent/restart/shutdown"
-	"ha/internal/api"
+	"ha/api"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config/host"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 )

@@ -10,7 +10,7 @@ import (
 	"ha/agent/coordinator"
 	"ha/agent/node/supervisor"
 	"ha/agent/restart/shutdown"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

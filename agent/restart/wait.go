@@ -11,8 +11,8 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/internal/api"
-	"ha/internal/api/local"
+	"ha/api"
+	"ha/api/local"
 	"ha/internal/coded"
 	"ha/internal/coded/codes"
 	"ha/internal/wait"

@@ -3,7 +3,7 @@ package restart
 import (
 	"testing"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/raftfsm"
 )
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/internal/api/routing"
+	"ha/api/routing"
 	"ha/internal/catalog"
 	"ha/mysqlctl"
 	"ha/mysqlctl/conn"

@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"ha/internal/api/routing"
+	"ha/api/routing"
 )
 
 const (

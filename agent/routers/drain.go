@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/internal/api/routing"
+	"ha/api/routing"
 )
 
 // longLockWait is how long a wait for locks may take before its result is in doubt. The routers that were done first

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/internal/api"
-	"ha/internal/api/routing"
+	"ha/api"
+	"ha/api/routing"
 	"ha/internal/wait"
 )
 

@@ -2,7 +2,7 @@
 // a switchover. view.go builds what routers are told, including whether this node's mysqld is writable or fit for
 // reads. Start at service.go.
 //
-// This is the agent's side: the router's side is in router/link, and the messages are in internal/api/routing.
+// This is the agent's side: the router's side is in router/link, and the messages are in api/routing.
 package routers
 
 import (
@@ -17,8 +17,8 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/internal/api"
-	"ha/internal/api/routing"
+	"ha/api"
+	"ha/api/routing"
 	"ha/internal/wait"
 	"ha/mysqlctl/stored"
 )

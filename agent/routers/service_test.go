@@ -16,8 +16,8 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/monitor/web"
-	"ha/internal/api"
-	"ha/internal/api/routing"
+	"ha/api"
+	"ha/api/routing"
 	"ha/internal/catalog"
 	"ha/internal/wait"
 	"ha/mysqlctl"

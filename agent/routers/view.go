@@ -12,7 +12,7 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/monitor/web"
-	"ha/internal/api/routing"
+	"ha/api/routing"
 	"ha/internal/history"
 	"ha/internal/hostnames"
 	"ha/internal/wait"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"ha/internal/api"
-	"ha/internal/settings"
+	"ha/api"
+	"ha/config/settings"
 	"ha/internal/wait"
 	"ha/internal/wire"
 )

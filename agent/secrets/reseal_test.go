@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"ha/agent/component"
-	"ha/internal/api"
-	"ha/internal/config"
-	"ha/internal/settings"
+	"ha/api"
+	"ha/config"
+	"ha/config/settings"
 	"ha/internal/wire"
 	"ha/raftfsm"
 )

@@ -3,7 +3,7 @@ package secrets
 import (
 	"testing"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/wire"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"ha/agent/cluster"
 	"ha/agent/component"
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/raftfsm"

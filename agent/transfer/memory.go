@@ -12,10 +12,10 @@ import (
 
 	"ha/agent/component"
 	"ha/agent/localdb"
-	"ha/internal/api"
-	"ha/internal/api/stream"
+	"ha/api"
+	"ha/api/stream"
+	"ha/health/verify"
 	"ha/internal/coded"
-	"ha/internal/verify"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"ha/internal/config"
+	"ha/config"
 	"ha/mysqlctl"
 )
 

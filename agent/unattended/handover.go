@@ -14,12 +14,12 @@ import (
 	"ha/agent/node/lease"
 	"ha/agent/node/mysqld"
 	"ha/agent/node/received"
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
-	"ha/internal/raftnode"
 	"ha/mysqlctl"
 	"ha/raftfsm"
+	"ha/raftnode"
 )
 
 // handOverTimeout is what a stopping agent allows too.

@@ -6,12 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ha/internal/config"
-	"ha/internal/config/host"
-	"ha/internal/raftnode"
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/raftfsm"
+	"ha/raftnode"
 )
 
 // SaveLogin stores the password of the agent's account. Its other copy is in the Raft store, which may be what crashes

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/raftnode"
 	"ha/mysqlctl"
+	"ha/raftnode"
 )
 
 type testClock struct{ now time.Duration }

@@ -10,7 +10,7 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/raftfsm"

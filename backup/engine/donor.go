@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"ha/internal/api"
-	"ha/internal/api/stream"
+	"ha/api"
+	"ha/api/stream"
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/xtra"

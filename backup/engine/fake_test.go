@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
-	"ha/internal/api/stream"
+	"ha/api"
+	"ha/api/stream"
 	"ha/internal/coded"
 	"ha/internal/polltest"
 	"ha/internal/wire"

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"syscall"
 
-	"ha/internal/api"
-	"ha/internal/api/stream"
+	"ha/api"
+	"ha/api/stream"
 	"ha/internal/coded"
 	"ha/internal/fsutil"
 	"ha/mysqlctl"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"ha/internal/api/stream"
+	"ha/api/stream"
 )
 
 // maxBurst is the most that a throttled transfer moves without a pause.

@@ -4,9 +4,9 @@ package s3
 
 import (
 	"ha/backup"
+	"ha/config"
+	"ha/config/settings"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/settings"
 	"ha/internal/wire"
 )
 

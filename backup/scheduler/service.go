@@ -9,12 +9,12 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"ha/api"
 	"ha/backup"
 	"ha/backup/s3"
-	"ha/internal/api"
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
 	"ha/internal/contain"
 	"ha/internal/schedule"
 	"ha/raftfsm"

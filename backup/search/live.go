@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"ha/internal/api"
-	"ha/internal/api/stream"
+	"ha/api"
+	"ha/api/stream"
 	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"

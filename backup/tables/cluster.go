@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"ha/api"
+	"ha/api/stream"
 	"ha/backup/tables/tablecopy"
-	"ha/internal/api"
-	"ha/internal/api/stream"
 	"ha/internal/coded"
 	"ha/mysqlctl/conn"
 )

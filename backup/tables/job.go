@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"ha/api/stream"
 	"ha/backup/tables/tablecopy"
-	"ha/internal/api/stream"
 	"ha/internal/coded"
 	"ha/internal/size"
 	"ha/internal/wait"

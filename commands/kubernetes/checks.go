@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"strings"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/memory"
 	"ha/internal/size"
 )

@@ -9,7 +9,7 @@ import (
 	"maps"
 	"slices"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/mysqlctl/option"
 	"ha/mysqlctl/variable"

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"ha/internal/config"
+	"ha/config"
 )
 
 func TestRestoreAnnotation(t *testing.T) {

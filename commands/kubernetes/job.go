@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/fsutil"
 	"ha/internal/wait"
 )

@@ -13,12 +13,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
 	"ha/internal/fsutil"
-	"ha/internal/raftnode"
+	"ha/raftnode"
 )
 
 func TestRunStopsWithoutProgress(t *testing.T) {

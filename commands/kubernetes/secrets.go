@@ -14,10 +14,10 @@ import (
 	"strings"
 	"time"
 
+	"ha/api"
 	"ha/commands/secret"
-	"ha/internal/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/wire"
 )
 

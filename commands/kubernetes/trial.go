@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/wait"
 	"ha/internal/wire"
 	"ha/raftfsm"

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"ha/agent/cluster/rpc"
-	"ha/internal/api"
-	"ha/internal/api/locate"
+	"ha/api"
+	"ha/api/locate"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/wire"
 )
 

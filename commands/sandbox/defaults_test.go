@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 )
 
 // Every mysqld reads the user's my.cnf, which overrides smallOptions.

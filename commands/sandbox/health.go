@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/wait"
 )
 

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
-	"ha/internal/api/locate"
+	"ha/api"
+	"ha/api/locate"
 	"ha/internal/wire"
 )
 

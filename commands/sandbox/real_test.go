@@ -19,8 +19,8 @@ import (
 
 	_ "github.com/go-sql-driver/mysql" // the driver
 
+	"ha/api"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"

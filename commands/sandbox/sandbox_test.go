@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 )
 
 //ha:package mysql=test mariadb=long mysql-9=release

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/flavor"

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/internal/wire"
 )

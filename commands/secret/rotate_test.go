@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"ha/agent"
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/polltest"
 	"ha/internal/porttest"
 	"ha/internal/wire"

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 )
 
 // ownAddress returns the address from which this host reaches the agents, or else its only address.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"ha/commands/takeover"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config/host"
 )
 
 // adoptionTimeout allows for a slow shutdown and start of mysqld.

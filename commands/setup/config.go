@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"ha/commands/takeover"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/fsutil"
 	"ha/internal/wire"
 	"ha/mysqlctl/process"

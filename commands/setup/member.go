@@ -11,15 +11,15 @@ import (
 	"strings"
 	"time"
 
-	"ha/internal/api"
-	"ha/internal/api/locate"
+	"ha/api"
+	"ha/api/locate"
 	"ha/internal/coded"
 	"ha/internal/fsutil"
-	"ha/internal/raftnode"
 	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/internal/wire"
 	"ha/raftfsm"
+	"ha/raftnode"
 )
 
 const (

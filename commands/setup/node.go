@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
+	"ha/api"
+	"ha/api/local"
 	"ha/commands/takeover"
-	"ha/internal/api"
-	"ha/internal/api/local"
+	"ha/config"
+	"ha/config/host"
+	"ha/health/doctor"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
-	"ha/internal/doctor"
 	"ha/internal/fsutil"
 	"ha/mysqlctl/process"
 )

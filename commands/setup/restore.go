@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"ha/backup"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/fsutil"
 	"ha/internal/statefile"
 	"ha/mysqlctl/process"

@@ -13,10 +13,10 @@ import (
 	"sync"
 	"time"
 
-	"ha/internal/api"
-	"ha/internal/api/routing"
+	"ha/api"
+	"ha/api/routing"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/wire"
 	"ha/router"
 )

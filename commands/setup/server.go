@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
 	"ha/internal/fsutil"
 	"ha/mysqlctl/ownschema"
 )

@@ -12,9 +12,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/fsutil"
 )
 

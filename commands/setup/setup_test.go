@@ -13,12 +13,12 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"ha/api"
+	"ha/api/routing"
 	"ha/backup"
 	"ha/commands/takeover"
-	"ha/internal/api"
-	"ha/internal/api/routing"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/fsutil"
 	"ha/internal/wire"
 )

@@ -3,8 +3,8 @@ package takeover
 import (
 	"testing"
 
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 )
 
 func TestTakeoverWithBootstrapExpectNeedsACluster(t *testing.T) {

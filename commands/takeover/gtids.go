@@ -5,8 +5,8 @@ import (
 	"errors"
 	"log/slog"
 
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config/host"
 	"ha/mysqlctl"
 	"ha/mysqlctl/temporary"
 )

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/option"

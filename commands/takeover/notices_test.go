@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
 	"ha/internal/statefile"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/option"

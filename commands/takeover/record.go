@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"io/fs"
 
-	"ha/internal/api/local"
+	"ha/api/local"
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
 	"ha/internal/statefile"
 	"ha/mysqlctl"
 )

@@ -10,10 +10,10 @@ import (
 	"os"
 	"time"
 
-	"ha/internal/api"
-	"ha/internal/api/local"
+	"ha/api"
+	"ha/api/local"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config/host"
 	"ha/internal/wait"
 	"ha/raftfsm"
 )

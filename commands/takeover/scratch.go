@@ -9,9 +9,9 @@ import (
 	"log/slog"
 	"os"
 
+	"ha/config/host"
 	"ha/internal/apparmor"
 	"ha/internal/coded"
-	"ha/internal/config/host"
 	"ha/mysqlctl"
 	"ha/mysqlctl/temporary"
 	"ha/xtra"

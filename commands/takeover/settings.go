@@ -9,9 +9,9 @@ import (
 	"regexp"
 	"strings"
 
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
 	"ha/mysqlctl"
 )
 

@@ -13,10 +13,10 @@ import (
 	"os"
 	"strings"
 
+	"ha/config"
+	"ha/config/host"
+	"ha/health/doctor"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
-	"ha/internal/doctor"
 	"ha/mysqlctl"
 )
 

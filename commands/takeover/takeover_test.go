@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"ha/internal/api/locate"
+	"ha/api/locate"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/flavor"

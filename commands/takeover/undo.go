@@ -12,17 +12,17 @@ import (
 	"slices"
 	"strings"
 
-	"ha/internal/api/local"
-	"ha/internal/api/locate"
+	"ha/api/local"
+	"ha/api/locate"
+	"ha/config"
+	"ha/config/host"
+	"ha/health/doctor"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
-	"ha/internal/doctor"
-	"ha/internal/raftnode"
 	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/option"
+	"ha/raftnode"
 )
 
 // Undo stops the mysqld that an agent started and runs it as before the takeover. A dry run only returns

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/history"
 	"ha/raftfsm"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

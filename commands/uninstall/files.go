@@ -9,12 +9,12 @@ import (
 	"slices"
 	"syscall"
 
-	"ha/internal/config"
-	"ha/internal/raftnode"
+	"ha/config"
 	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/option"
+	"ha/raftnode"
 )
 
 // stateFiles returns the names of the files to delete in a place, which may also hold data, backups and the operator's

@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
+	"ha/api"
+	"ha/api/local"
 	"ha/commands/takeover"
-	"ha/internal/api"
-	"ha/internal/api/local"
 	"ha/internal/coded"
 	"ha/raftfsm"
 )

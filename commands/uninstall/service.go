@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"ha/commands/takeover"
+	"ha/health/doctor"
 	"ha/internal/coded"
-	"ha/internal/doctor"
 )
 
 // frozenFile keeps Debian's mysql.service from starting. An interrupted dpkg leaves it behind: see deploy/packages/dpkg.cfg.

@@ -15,9 +15,9 @@ import (
 	"strings"
 	"syscall"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/fsutil"
 	"ha/internal/statefile"
 	"ha/raftfsm"

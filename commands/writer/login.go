@@ -8,9 +8,9 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"ha/config"
+	"ha/config/login"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/login"
 )
 
 // Login holds an application's connection settings.

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 )
 
 // Options are the inputs to [Translate] that a xenon.json does not contain.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/BurntSushi/toml"
 
-	"ha/internal/config"
+	"ha/config"
 	"ha/raftfsm"
 )
 

@@ -16,19 +16,19 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the tables in docs/reference/
 // directWrites counts the places that create a file without [Path.Write].
 var directWrites = map[string]int{
 	// Declared files that are written in place or with another owner.
-	"agent/node/lease/lease.go":     1,
-	"internal/raftnode/mark.go":     1,
-	"internal/raftnode/watchdog.go": 1,
-	"mysqlctl/logstore/marks.go":    1,
-	"mysqlctl/source_scheduler.go":  1,
-	"xtra/journal.go":               3,
+	"agent/node/lease/lease.go":    1,
+	"raftnode/mark.go":             1,
+	"raftnode/watchdog.go":         1,
+	"mysqlctl/logstore/marks.go":   1,
+	"mysqlctl/source_scheduler.go": 1,
+	"xtra/journal.go":              3,
 
 	// Configuration, data, logs, locks and input for other programs.
 	"agent/localdb/server.go":        1,
 	"agent/secrets/secrets.go":       1,
 	"backup/archive/cut.go":          3,
 	"internal/apparmor/apparmor.go":  1,
-	"internal/doctor/host.go":        1,
+	"health/doctor/host.go":          1,
 	"mysqlctl/binlog/compress.go":    1,
 	"mysqlctl/binlog/replay.go":      2,
 	"mysqlctl/binlog_location.go":    1,

@@ -3,7 +3,7 @@
 // own, and everyone else fails the handshake. It also dials other agents, resolves their names, and derives the
 // routers' credential.
 //
-// Start at server.go and dial.go. The messages are in internal/api. TLS for replication is in agent/certs, and MySQL's
+// Start at server.go and dial.go. The messages are in package api. TLS for replication is in agent/certs, and MySQL's
 // protocol in router/protocol.
 package wire
 

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/lab"
 )
 

@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/raftfsm"
 )
 

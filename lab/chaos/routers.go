@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/internal/config"
+	"ha/config"
 	"ha/internal/polltest"
 	"ha/lab"
 	"ha/lab/load"

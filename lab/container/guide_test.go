@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/polltest"
 	"ha/lab/load"
 )

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/lab/load"
 	"ha/raftfsm"
 )

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"ha/api"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 )
 
 // doctor returns the codes that `ha doctor` reports on a node, each with the fix it applied.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"ha/api"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 	"ha/internal/polltest"
 	"ha/lab/load"
 	"ha/lab/stage"

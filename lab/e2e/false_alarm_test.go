@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 )
 
 var quietFor = flag.Duration("quiet", 2*time.Minute, "how long TestNoFalseAlarm watches the status")

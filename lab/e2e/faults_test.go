@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/api"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 	"ha/internal/polltest"
 	"ha/lab/load"
 	"ha/lab/stage"

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"

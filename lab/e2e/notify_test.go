@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"ha/agent/notify"
+	"ha/api"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/wait"
 )

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"ha/commands/sandbox"
+	"ha/health/status/explain"
 	"ha/internal/coded"
-	"ha/internal/status/explain"
 	"ha/lab/load"
 	"ha/raftfsm"
 )

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"ha/api"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/lab/load"

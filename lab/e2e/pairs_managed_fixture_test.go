@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"ha/agent/notify"
+	"ha/api"
 	"ha/backup/s3/s3test"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/lab/stage"
 	"ha/mysqlctl/mysqltest"

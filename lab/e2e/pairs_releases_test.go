@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/api"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/lab/stage"
 	"ha/mysqlctl/mysqltest"

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ha/api"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/lab/load"
 )

@@ -14,8 +14,8 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"ha/api"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 )
 
 // memoryWriter writes to a MEMORY table on whichever server takes it, until stop.

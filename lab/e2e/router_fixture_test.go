@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/lab/stage"
 	"ha/mysqlctl/mysqltest"
 )

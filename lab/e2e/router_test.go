@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"ha/api"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/lab/load"
 	"ha/mysqlctl/mysqltest"

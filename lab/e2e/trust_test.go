@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"ha/api"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 	"ha/mysqlctl/mysqltest"
 )
 

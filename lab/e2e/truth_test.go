@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"ha/api"
+	"ha/api/locate"
 	"ha/commands/sandbox"
-	"ha/internal/api"
-	"ha/internal/api/locate"
 	"ha/internal/coded"
 	"ha/internal/wire"
 	"ha/lab/stage"

@@ -22,7 +22,7 @@ import (
 	"syscall"
 
 	"ha/agent"
-	"ha/internal/config"
+	"ha/config"
 )
 
 func main() {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/lab/load"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/lab/manual"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"ha/internal/config"
+	"ha/config"
 )
 
 // The example is a configuration as shipped, and with all that is commented out in it.

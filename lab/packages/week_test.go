@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"ha/api"
 	"ha/backup/s3/s3test"
-	"ha/internal/api"
 	"ha/lab/hosts"
 	"ha/lab/hosts/hoststest"
 	"ha/lab/manual"

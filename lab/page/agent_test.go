@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"ha/agent/monitor/web"
-	"ha/internal/api"
-	"ha/internal/status"
+	"ha/api"
+	"ha/health/status"
 	"ha/raftfsm"
 )
 

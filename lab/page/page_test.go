@@ -15,7 +15,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/raftfsm"
 )
 

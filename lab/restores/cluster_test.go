@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
+	"ha/api"
 	"ha/backup"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 	"ha/internal/polltest"
 	"ha/lab/load"
 	"ha/lab/mycnf"

@@ -15,10 +15,10 @@ import (
 	"strings"
 	"time"
 
+	"ha/api"
 	"ha/backup"
 	"ha/backup/archive"
 	"ha/backup/plan"
-	"ha/internal/api"
 	"ha/internal/coded"
 	"ha/lab/stage"
 	"ha/xtra"

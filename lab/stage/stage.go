@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"ha/api"
 	"ha/commands/sandbox"
-	"ha/internal/api"
 	"ha/internal/polltest"
 	"ha/lab/load"
 	"ha/lab/mycnf"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/raftfsm"
 )
 

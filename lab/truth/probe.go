@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/lab/load"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"

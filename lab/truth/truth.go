@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/wait"
 )
 

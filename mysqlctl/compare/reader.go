@@ -1,5 +1,5 @@
 // Package compare reads checksums of rows, definitions and accounts, so that two servers can be compared. Start at
-// reader.go. internal/verify runs the comparison and judges the differences.
+// reader.go. health/verify runs the comparison and judges the differences.
 package compare
 
 import (

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"ha/internal/api"
-	"ha/internal/api/routing"
+	"ha/api"
+	"ha/api/routing"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/wait"
 	"ha/internal/wire"
 )

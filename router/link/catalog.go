@@ -5,7 +5,7 @@ package link
 import (
 	"time"
 
-	"ha/internal/api/routing"
+	"ha/api/routing"
 	"ha/internal/catalog"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api/routing"
+	"ha/api/routing"
 	"ha/internal/catalog"
 	"ha/raftfsm"
 )

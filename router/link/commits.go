@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"ha/internal/api/routing"
+	"ha/api/routing"
 	"ha/internal/wait"
 )
 

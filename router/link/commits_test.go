@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/internal/api/routing"
+	"ha/api/routing"
 )
 
 // answerQuestions connects a to an agent that reports the commits of even connections as committed.

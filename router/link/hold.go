@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"time"
 
-	"ha/internal/api/routing"
+	"ha/api/routing"
 	"ha/router/proxy"
 )
 

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"ha/internal/api/routing"
+	"ha/api/routing"
 )
 
 // The reasons for not using an agent.

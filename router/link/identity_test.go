@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api/routing"
+	"ha/api/routing"
 	"ha/internal/wire"
 	"ha/raftfsm"
 )

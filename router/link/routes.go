@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"ha/internal/api/routing"
+	"ha/api/routing"
 	"ha/mysqlctl"
 	"ha/raftfsm"
 	"ha/router/proxy"

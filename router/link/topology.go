@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ha/internal/api/routing"
+	"ha/api/routing"
 	"ha/raftfsm"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api/routing"
+	"ha/api/routing"
 	"ha/raftfsm"
 )
 

@@ -12,8 +12,8 @@ import (
 	"log/slog"
 	"time"
 
-	"ha/internal/api"
-	messages "ha/internal/api/routing"
+	"ha/api"
+	messages "ha/api/routing"
 	"ha/internal/hostnames"
 )
 

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/wait"
 	"ha/router/state"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/go-mysql-org/go-mysql/mysql"
 
-	messages "ha/internal/api/routing"
+	messages "ha/api/routing"
 
 	"ha/router/protocol"
 	"ha/router/sqlscan"

@@ -11,7 +11,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/client"
 	"github.com/go-mysql-org/go-mysql/mysql"
 
-	"ha/internal/api/routing"
+	"ha/api/routing"
 	"ha/internal/polltest"
 	"ha/mysqlctl/mysqltest"
 	"ha/router/proxy"

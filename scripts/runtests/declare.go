@@ -249,7 +249,7 @@ func (p *testPackage) add(test run, runs []run) {
 
 // raceTier lets CI use the race detector on the agent and Raft. It makes the tests in virtual time ten times slower.
 func raceTier(r run) tier {
-	concurrent := strings.HasPrefix(r.pkg, "./agent") || strings.HasPrefix(r.pkg, "./internal/raftnode")
+	concurrent := strings.HasPrefix(r.pkg, "./agent") || strings.HasPrefix(r.pkg, "./raftnode")
 	if concurrent && !r.idle {
 		return tierCI
 	}

@@ -1,5 +1,5 @@
 // Package rpc sends and serves the JSON requests between agents. It applies timeouts and size limits, and rejects a
-// request that is made on behalf of another node. The messages are defined in internal/api, and the connections come
+// request that is made on behalf of another node. The messages are defined in package api, and the connections come
 // from internal/wire.
 package rpc
 
@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"ha/agent/coordinator"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/internal/wire"
 	"ha/raftfsm"

@@ -8,8 +8,8 @@ import (
 	"log/slog"
 	"sync"
 
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/raftfsm"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/polltest"
 )
 

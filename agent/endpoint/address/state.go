@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"ha/internal/config"
+	"ha/config"
 	"ha/internal/statefile"
 )
 

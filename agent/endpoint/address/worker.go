@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ha/agent/endpoint/hook"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
 	"ha/internal/wait"
 )
 

@@ -1,6 +1,6 @@
 // Package hook runs the operator's commands when a node is promoted or demoted: one at a time, in order, with a
 // timeout, and without blocking the role change. Package endpoint supplies their environment variables, and
-// internal/config validates them.
+// Package config validates them.
 package hook
 
 import (

@@ -1,5 +1,5 @@
 // Package sysvar sets mysqld's system variables as configured for its role: after a start, after a change of role, and
-// whenever something else has changed them. internal/config parses and validates primary_variables and
+// whenever something else has changed them. Package config parses and validates primary_variables and
 // replica_variables.
 package sysvar
 

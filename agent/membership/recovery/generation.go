@@ -12,11 +12,11 @@ import (
 	"ha/agent/cluster/rpc"
 	"ha/agent/node/supervisor"
 	"ha/agent/restart/shutdown"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
-	"ha/internal/raftnode"
 	"ha/internal/wait"
 	"ha/raftfsm"
+	"ha/raftnode"
 )
 
 // Hosts that `ha recover` excluded may return with their old data and form a majority of the old Raft group. To

@@ -2,7 +2,7 @@
 // `ha recover` on a surviving host and names the lost hosts. That host's agent restarts as the only member of a
 // new Raft group, and the other surviving agents join it.
 //
-// Start at recovery.go; survivors.go has the checks. internal/raftnode rewrites the Raft store.
+// Start at recovery.go; survivors.go has the checks. raftnode rewrites the Raft store.
 package recovery
 
 import (
@@ -16,13 +16,13 @@ import (
 	"ha/agent/cluster"
 	"ha/agent/cluster/rpc"
 	"ha/agent/component"
-	"ha/internal/api"
-	"ha/internal/api/local"
+	"ha/api"
+	"ha/api/local"
 	"ha/internal/coded"
-	"ha/internal/raftnode"
-	"ha/internal/raftnode/state"
 	"ha/internal/wire"
 	"ha/raftfsm"
+	"ha/raftnode"
+	"ha/raftnode/state"
 )
 
 // restartDelay leaves time to send the reply to `ha recover` before the agent restarts.

@@ -15,14 +15,14 @@ import (
 	"ha/agent/cluster"
 	"ha/agent/cluster/rpc"
 	"ha/agent/coordinator"
+	"ha/api"
 	"ha/gossip"
-	"ha/internal/api"
+	"ha/health/status"
 	"ha/internal/coded"
-	"ha/internal/raftnode"
-	"ha/internal/status"
 	"ha/internal/wait"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
+	"ha/raftnode"
 )
 
 // survey records which of the cluster's hosts are reachable and which are lost, as seen from this host.

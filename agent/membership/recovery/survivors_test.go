@@ -5,12 +5,12 @@ import (
 	"testing"
 
 	"ha/agent/component"
-	"ha/internal/api"
+	"ha/api"
+	"ha/config"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/raftnode"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
+	"ha/raftnode"
 )
 
 // Whether the last epoch can be closed depends on which hosts answer, and on orders that other survivors

@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"ha/api"
 	"ha/backup"
-	"ha/internal/api"
 	"ha/raftfsm"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"ha/agent/monitor/web"
+	"ha/api"
 	"ha/backup"
-	"ha/internal/api"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )

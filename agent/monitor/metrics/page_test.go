@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"ha/internal/api"
+	"ha/api"
+	"ha/health/status"
 	"ha/internal/coded/codes"
-	"ha/internal/status"
 	"ha/router"
 )
 
@@ -194,7 +194,7 @@ func severities(t *testing.T) map[string]string {
 	shown := regexp.MustCompile(`b\.(?:issue|advisedIssue)\((?:api\.)?(\w+), (?:coded\.)?(\w+),`)
 	words, worst := map[string]string{}, map[string]string{}
 	var sources []string
-	for _, pattern := range []string{"../../../internal/status/*.go", "../../../internal/coded/constants.go"} {
+	for _, pattern := range []string{"../../../health/status/*.go", "../../../internal/coded/constants.go"} {
 		files, _ := filepath.Glob(pattern)
 		for _, f := range files {
 			text, err := os.ReadFile(f)

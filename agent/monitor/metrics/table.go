@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ha/agent/monitor/web"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/raftfsm"
 )

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 )
 
 func TestProbes(t *testing.T) {

@@ -24,7 +24,7 @@ import (
 
 	"github.com/klauspost/compress/gzhttp"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/contain"
 	"ha/internal/wire"
 	"ha/raftfsm"

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/polltest"
 )
 

@@ -2,7 +2,7 @@
 // between polls: a hung server, a stalled disk, clients that wait for a global lock, and what a replica has received.
 // Start at observer.go, then report.go.
 //
-// The queries are in mysqlctl. raftfsm decides what to do about a report, and internal/status describes it to the
+// The queries are in mysqlctl. raftfsm decides what to do about a report, and health/status describes it to the
 // operator.
 package observer
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"

@@ -10,7 +10,7 @@ import (
 
 	"ha/agent/cluster/rpc"
 	"ha/agent/restart"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/raftfsm"

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ha/agent/component"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/raftfsm"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ha/agent/restart"
-	"ha/internal/api"
+	"ha/api"
 	"ha/raftfsm"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"ha/agent/coordinator"
 	"ha/agent/restart"
-	"ha/internal/api"
+	"ha/api"
 	"ha/internal/coded"
 	"ha/raftfsm"
 )

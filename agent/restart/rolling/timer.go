@@ -3,7 +3,7 @@ package rolling
 import (
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 )
 
 // milestone changes when a rolling restart makes progress that is never undone.

@@ -15,13 +15,13 @@ import (
 
 	"ha/agent/node/lease"
 	"ha/agent/node/supervisor"
-	"ha/internal/api"
-	"ha/internal/api/local"
+	"ha/api"
+	"ha/api/local"
+	"ha/config"
+	"ha/config/host"
 	"ha/internal/coded"
-	"ha/internal/config"
-	"ha/internal/config/host"
-	"ha/internal/raftnode"
 	"ha/mysqlctl"
+	"ha/raftnode"
 )
 
 const (

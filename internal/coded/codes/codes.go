@@ -1,5 +1,5 @@
 // Package codes explains what each HA- code means and what to do about it. `ha status` and docs/reference/codes.md both
-// take their advice from here. The texts are in groups.go. internal/status decides when a code is reported.
+// take their advice from here. The texts are in groups.go. health/status decides when a code is reported.
 package codes
 
 import (

@@ -106,7 +106,7 @@ func TestAllCodesAreExplained(t *testing.T) {
 	}
 	literal, constant := regexp.MustCompile(`"(HA-[A-Z0-9-]+)"`), regexp.MustCompile(`\bcoded\.(Code\w+)`)
 	used := map[string]bool{}
-	for _, dir := range []string{"agent", "backup", "commands", "gossip", "internal", "mysqlctl", "raftfsm", "vip", "xtra"} {
+	for _, dir := range []string{"agent", "api", "backup", "commands", "config", "gossip", "health", "internal", "mysqlctl", "raftfsm", "raftnode", "vip", "xtra"} {
 		err := filepath.WalkDir(filepath.Join("../../..", dir), func(path string, _ fs.DirEntry, err error) error {
 			if path == filepath.Join("../../..", "internal/coded") { // it defines and explains the codes
 				return fs.SkipDir

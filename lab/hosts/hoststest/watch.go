@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ha/internal/api"
+	"ha/api"
 	"ha/lab/hosts"
 	"ha/lab/stage"
 	"ha/lab/truth"

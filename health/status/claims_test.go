@@ -1,0 +1,105 @@
+package status
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"ha/api"
+	"ha/internal/coded"
+	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
+)
+
+func claimOf(st api.Status, name api.ClaimName) api.Claim {
+	if i := slices.IndexFunc(st.Claims, func(c api.Claim) bool { return c.Name == name }); i >= 0 {
+		return st.Claims[i]
+	}
+	return api.Claim{}
+}
+
+// No check for an issue runs here, so none of them is what keeps a fault from being ok.
+func TestFaultsNeedNoIssue(t *testing.T) {
+	ahead := gtid.MustParse(uuid1 + ":1-20")
+	for name, fault := range map[string]func(primary *raftfsm.Report, replica *Seen){
+		"no source":        func(_ *raftfsm.Report, r *Seen) { r.Report.Replica = nil },
+		"another source":   func(_ *raftfsm.Report, r *Seen) { r.Report.Replica.SourceUUID = uuid2 },
+		"receiver stopped": func(_ *raftfsm.Report, r *Seen) { r.Report.Replica.IORunning, r.Report.Replica.IOWanted = false, false },
+		"receiver fails": func(_ *raftfsm.Report, r *Seen) {
+			r.Report.Replica.IORunning, r.Report.Replica.IOError = false, "denied"
+		},
+		"receives nothing": func(p *raftfsm.Report, r *Seen) {
+			p.Executed, r.Report.Replica.Silence, r.Report.Replica.Lag = ahead, time.Minute, time.Minute
+		},
+		"applier stopped": func(_ *raftfsm.Report, r *Seen) { r.Report.Replica.SQLRunning = false },
+		"applier fails":   func(_ *raftfsm.Report, r *Seen) { r.Report.Replica.SQLError = "1062" },
+		"applier stalled": func(_ *raftfsm.Report, r *Seen) { r.Backlog, r.StalledFor = 1, raftfsm.ProgressLimit },
+		"errant": func(_ *raftfsm.Report, r *Seen) {
+			r.Report.Executed = r.Report.Executed.Union(gtid.MustParse(uuid3 + ":1"))
+		},
+		"writable":            func(_ *raftfsm.Report, r *Seen) { r.Report.ReadOnly, r.Report.SuperReadOnly = false, false },
+		"mysqld hangs":        func(_ *raftfsm.Report, r *Seen) { r.Report.Mysqld = raftfsm.MysqldHung },
+		"a new mysqld state":  func(_ *raftfsm.Report, r *Seen) { r.Report.Mysqld = "odd" },
+		"silent":              func(_ *raftfsm.Report, r *Seen) { r.Age = time.Minute },
+		"no replica attached": func(p *raftfsm.Report, _ *Seen) { p.Attached = nil },
+		"semi-sync off":       func(p *raftfsm.Report, _ *Seen) { p.SourceOn = false },
+		"commits wait":        func(p *raftfsm.Report, _ *Seen) { p.Waiting, p.WaitingFor = 1, time.Minute },
+		"a stray acker": func(p *raftfsm.Report, _ *Seen) {
+			p.Attached = append(p.Attached, "44444444-4444-4444-4444-444444444444")
+		},
+	} {
+		var in Input
+		statusOf(func(healthy *Input) { in = *healthy })
+		replica := in.Reports["a3"]
+		fault(in.Reports["a1"].Report, &replica)
+		in.Reports["a3"] = replica
+		b := newStatusBuilder(in)
+		b.judge()
+		b.explainDoubt()
+		if b.st.Health != api.HealthDegraded || len(b.st.Issues) != 1 || b.st.Issues[0].Code != coded.CodeProblem {
+			t.Errorf("%s: %s with %+v", name, b.st.Health, b.st.Issues)
+		}
+	}
+}
+
+func TestClaims(t *testing.T) {
+	st := statusOf(func(in *Input) { silence(in, "a3", 300*time.Millisecond) })
+	if c := claimOf(st, api.ClaimReplicas); len(st.Claims) != 4 || c.Truth != api.True || c.AgeMS != 300 || claimOf(st, api.ClaimCommits).AgeMS != 0 {
+		t.Errorf("a healthy cluster without backups: %+v", st.Claims)
+	}
+	st = statusOf(func(in *Input) { silence(in, "a3", time.Minute) })
+	if claimOf(st, api.ClaimReplicas).Truth != api.Unknown || claimOf(st, api.ClaimFailover).Truth != api.False {
+		t.Errorf("a silent acker: %+v", st.Claims)
+	}
+	st = statusOf(func(in *Input) { in.State.Policy.Paused = true })
+	if st.Health != api.HealthOK || claimOf(st, api.ClaimFailover).Truth != "" {
+		t.Errorf("a paused cluster is %s: %+v", st.Health, st.Claims)
+	}
+}
+
+func TestSlowPrimaryDisk(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		primary, replicas, slowFor time.Duration
+		next                       string
+	}{
+		"throttled":                   {100 * ms, ms, time.Minute, "run `ha switchover --to n3`, then check the load and the limits of the disk of n1"},
+		"all are very slow":           {400 * ms, 400 * ms, time.Minute, "check the load and the limits of the disk of n1"},
+		"all are hard disks":          {20 * ms, 10 * ms, time.Minute, ""},
+		"a burst":                     {400 * ms, ms, 5 * time.Second, ""},
+		"replicas of release 0.4.0":   {20 * ms, 0, time.Minute, ""},
+		"the primary is of that, too": {0, ms, 0, ""},
+	} {
+		st := statusOf(func(in *Input) {
+			in.Reports["a1"].Report.DiskSync, in.Reports["a1"].Report.DiskSlowFor = c.primary, c.slowFor
+			in.Reports["a2"].Report.DiskSync, in.Reports["a3"].Report.DiskSync = c.replicas, c.replicas
+		})
+		next := ""
+		for _, i := range st.Issues {
+			next += i.Next
+		}
+		if next != c.next || (st.Health == api.HealthOK) != (c.next == "") {
+			t.Errorf("%s: %s with %+v", name, st.Health, st.Issues)
+		}
+	}
+}

@@ -1,0 +1,82 @@
+// This file turns the problems that agents report into issues. Their effects are in package codes.
+
+package status
+
+import (
+	"cmp"
+
+	"ha/api"
+	"ha/internal/coded"
+	"ha/internal/coded/codes"
+	"ha/raftfsm"
+)
+
+// ProblemSeverity returns the severity with which the status shows a reported problem.
+func ProblemSeverity(code string) api.Severity {
+	switch codes.EffectOf(code) {
+	case codes.SplitsWrites:
+		return api.Critical
+	case codes.Informs:
+		return api.Info
+	}
+	return api.Warning
+}
+
+// stopsClients reports whether clients may be unable to write while the primary has a problem.
+func stopsClients(code string) bool {
+	effect := codes.EffectOf(code)
+	return effect == codes.StopsClients || effect == codes.StopsHost
+}
+
+// isExcused reports whether nothing is expected of a member, because it is a replica under maintenance.
+func (b *statusBuilder) isExcused(m raftfsm.Member) bool {
+	return m.Maintained() && m.ID != b.State.Primary
+}
+
+// problemsOf returns the problems of a live member that count.
+func (b *statusBuilder) problemsOf(m raftfsm.Member) (counted []raftfsm.Problem) {
+	for _, p := range b.Reports[m.ID].Report.Problems {
+		empty := p.Code == "" && p.Text == "" // older agents report those
+		intended := m.Follower && codes.EffectOf(p.Code) == codes.SuitsFollower
+		if !empty && !intended && !b.isExcused(m) {
+			p.Code = cmp.Or(p.Code, coded.CodeProblem)
+			counted = append(counted, p)
+		}
+	}
+	return counted
+}
+
+// problemIssues adds the problems that a node's agent reports.
+func (b *statusBuilder) problemIssues(m raftfsm.Member, r *raftfsm.Report) {
+	if r.Overloaded() {
+		b.issue(api.Warning, coded.CodeOverloaded, m.Name, "", "the host of %s is overloaded, and gets %d times the usual time to answer", m.Name, r.Slowdown)
+	}
+	for _, p := range b.problemsOf(m) {
+		b.issue(ProblemSeverity(p.Code), p.Code, m.Name, p.Next, "%s: %s", m.Name, cmp.Or(p.Text, "its agent reports "+p.Code))
+	}
+}
+
+// defectIssue reports a defect in a member's data that the coordinator has found and the member's agent has not.
+func (b *statusBuilder) defectIssue(m raftfsm.Member, r *raftfsm.Report) {
+	if no := raftfsm.Defect(&b.State, b.View, m.ID); no.Code != "" && !raftfsm.HasProblem(r, no.Code) {
+		b.issue(api.Warning, no.Code, m.Name, "", "%s", no.Text)
+	}
+}
+
+// slowDiskIssue reports a primary whose commits wait for its disk.
+func (b *statusBuilder) slowDiskIssue() {
+	faster, slow := raftfsm.SlowPrimaryDisk(&b.State, b.View)
+	if !slow {
+		return
+	}
+	next := "check the load and the limits of the disk of " + b.primary.Name
+	if faster != "" {
+		command := "ha switchover --to " + b.name(faster)
+		if b.report.SlowCommitTime() > b.State.Policy.Lease { // the primary cannot wait for its commits
+			command += " --end-blockers"
+		}
+		next = "run `" + command + "`, then " + next
+	}
+	b.issue(api.Warning, coded.CodeSlowDisk, b.primary.Name, next,
+		"a sync of the disk of %s takes %d ms, and every commit waits for several", b.primary.Name, b.report.DiskSync.Milliseconds())
+}

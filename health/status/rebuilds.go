@@ -1,0 +1,134 @@
+package status
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ha/api"
+	"ha/raftfsm"
+)
+
+const (
+	// rejoinTimeout is how long a rebuilt node has to rejoin the ack set. After that the rebuild counts
+	// as done if the node replicates, and as failed otherwise.
+	rejoinTimeout = time.Minute
+	// catchUpTimeout is how long after the end of a copy the rebuild's result still depends on whether the rebuilt
+	// node replicates and catches up.
+	catchUpTimeout = 10 * time.Minute
+)
+
+// RebuildsOf returns the pending, running or last rebuild of every member.
+func RebuildsOf(s *raftfsm.State, v *raftfsm.View, doing, self string, now time.Time) api.Rebuilds {
+	out := api.Rebuilds{Rebuilds: []api.RebuildStatus{}, Source: self, LastSeen: s.LastEvent()}
+	for _, m := range s.Members {
+		st := api.RebuildStatus{Node: m.ID, Name: m.Name, ETA: -1}
+		w, requested := s.RebuildRequest(m.ID)
+		r, leased := s.Rebuild(m.ID)
+		i := slices.IndexFunc(s.RebuildResults, func(o raftfsm.RebuildResult) bool { return o.Recipient == m.ID })
+		switch {
+		case leased:
+			st.Donor, st.Copying, st.Request, st.Why, st.By = s.Name(r.Donor), r.Copying, r.Request, r.Why, w.By
+			st.Phase, st.Tries = api.PhasePreparing, m.RebuildsFailed
+			if rep := v.Node(m.ID).Report; rep != nil {
+				fromRecipient(&st, r, rep.Rebuild)
+			}
+		case requested:
+			st.Copying, st.Request, st.By, st.Phase, st.Tries = w.Copying, w.Index, w.By, api.PhaseWaiting, m.RebuildsFailed
+			if st.Doing = "a donor"; v.Subject == m.ID {
+				st.Doing = doing
+			}
+			if w.Failed != "" {
+				st.Last = "the copy from " + s.Name(w.Failed) + " failed" + Colon(w.Err)
+			}
+		case i >= 0:
+			fillResult(&st, s, v, s.RebuildResults[i], now)
+		default:
+			continue
+		}
+		out.Rebuilds = append(out.Rebuilds, st)
+	}
+	slices.SortFunc(out.Rebuilds, func(a, b api.RebuildStatus) int { return cmp.Compare(a.Name, b.Name) })
+	return out
+}
+
+// fromRecipient fills in the progress that the recipient reports.
+func fromRecipient(st *api.RebuildStatus, r raftfsm.Rebuild, rb *raftfsm.RebuildReport) {
+	if rb == nil || rb.Index != r.Index {
+		return
+	}
+	st.Phase, st.Bytes, st.Total, st.Rate = rb.Phase, rb.Bytes, rb.Total, rb.Rate
+	if rb.Phase == raftfsm.CopyRunning && rb.Rate > 0 && rb.Total >= rb.Bytes {
+		st.ETA = (rb.Total - rb.Bytes) * 1000 / rb.Rate
+	}
+}
+
+// fillResult fills in the status of a rebuild whose copy has ended. After a successful copy, the rebuild counts as
+// done when the node is back in the ack set, or earlier if the node is not meant to join the ack set.
+func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raftfsm.RebuildResult, now time.Time) {
+	st.Donor, st.Request, st.Err, st.Canceled = s.Name(r.Donor), r.Request, r.Err, r.Canceled
+	if r.From > 0 {
+		st.TookMS = r.At - r.From
+	}
+	st.Phase, st.Done, st.OK = api.PhaseDone, true, r.OK
+	switch {
+	case r.OK:
+	case r.InPlace:
+		st.Holds = "its old data may have been deleted: rebuild it again"
+	default:
+		st.Holds = "it has its old data"
+	}
+	since := now.Sub(time.UnixMilli(r.At))
+	if !r.OK || s.KPolicy() == 0 || since > catchUpTimeout || r.Recipient == s.Primary || rejoined(s, r) {
+		return
+	}
+	doing, stopped, behind := replicationState(v.Node(r.Recipient).Report, s)
+	m, _ := s.Member(r.Recipient)
+	switch {
+	case m.Follower && !stopped && v.Node(r.Recipient).Report != nil: // a follower never acknowledges, so its rebuild is done once it replicates
+	case s.NoPlaceFor(r.Recipient) && !stopped && !behind && v.Node(r.Recipient).Report != nil: // the node is a spare
+	case since <= rejoinTimeout || behind:
+		if doing == noChannel || doing == channelStopped { // normal until the node is ordered to replicate
+			doing = "it is starting to replicate"
+		}
+		st.Phase, st.Done, st.OK, st.Doing = api.PhaseFollowing, false, false, doing
+	case stopped:
+		st.OK, st.Err, st.Holds = false, "it was rebuilt but does not replicate: "+doing, "the copy is in place"
+	}
+}
+
+// rejoined reports whether the rebuilt node has been in the ack set since the copy ended, even if it has left again.
+func rejoined(s *raftfsm.State, r raftfsm.RebuildResult) bool {
+	return s.IsAcker(r.Recipient) || slices.ContainsFunc(s.Events, func(e raftfsm.Event) bool {
+		if e.Index <= r.Index || e.At < r.At {
+			return false
+		}
+		acks := e.Decoded().Acks
+		return acks != nil && slices.Contains(acks.Names, s.Name(r.Recipient))
+	})
+}
+
+const (
+	noChannel      = "it does not replicate"
+	channelStopped = "its replication is stopped"
+)
+
+// replicationState describes the replication of a rebuilt node. stopped is true if replication is not running, and
+// behind is true if it is running but lags too much for the node to join the ack set.
+func replicationState(r *raftfsm.Report, s *raftfsm.State) (doing string, stopped, behind bool) {
+	switch {
+	case r == nil: // only the coordinator has reports
+		return "it is catching up", false, false
+	case r.Mysqld != raftfsm.MysqldRunning:
+		return "its mysqld does not run" + Colon(r.MysqldErr), true, false
+	case r.Replica == nil:
+		return noChannel, true, false
+	case r.Replica.IOError != "" && !r.Replica.IORunning:
+		return r.Replica.IOError, true, false
+	case r.Replica.SQLError != "":
+		return r.Replica.SQLError, true, false
+	case !Replicates(r.Replica):
+		return channelStopped, true, false
+	}
+	return "it is catching up", false, r.Replica.Lag > s.Policy.MaxAckerLag
+}

@@ -1,0 +1,76 @@
+package status
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"ha/api"
+	"ha/raftfsm"
+)
+
+// A rebuild is done when its node acknowledges or replicates, and has failed otherwise. The result
+// shows which data the node has.
+func TestRebuildResult(t *testing.T) {
+	at := time.UnixMilli(1_800_000_000_000)
+	good := raftfsm.ReplicaReport{IORunning: true, SQLRunning: true}
+	for name, tc := range map[string]struct {
+		rebuilt raftfsm.RebuildResult
+		replica *raftfsm.ReplicaReport
+		down    bool
+		after   time.Duration
+		phase   string
+		ok      bool
+		text    string // expected in the result
+	}{
+		"at once":        {raftfsm.RebuildResult{OK: true}, &good, false, time.Second, api.PhaseFollowing, false, ""},
+		"no channel yet": {raftfsm.RebuildResult{OK: true}, nil, false, time.Second, api.PhaseFollowing, false, "it is starting to replicate"},
+		"follows":        {raftfsm.RebuildResult{OK: true}, &good, false, 2 * rejoinTimeout, api.PhaseDone, true, ""},
+		"far behind":     {raftfsm.RebuildResult{OK: true}, &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true, Lag: time.Hour}, false, 2 * rejoinTimeout, api.PhaseFollowing, false, ""},
+		"for long":       {raftfsm.RebuildResult{OK: true}, &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true, Lag: time.Hour}, false, 2 * catchUpTimeout, api.PhaseDone, true, ""},
+		"cannot connect": {raftfsm.RebuildResult{OK: true}, &raftfsm.ReplicaReport{IOError: "1236 purged", SQLRunning: true}, false, 2 * rejoinTimeout, api.PhaseDone, false, "does not replicate: 1236 purged the copy is in place"},
+		"cannot apply":   {raftfsm.RebuildResult{OK: true}, &raftfsm.ReplicaReport{IORunning: true, SQLError: "1062 dup"}, false, 2 * rejoinTimeout, api.PhaseDone, false, "does not replicate: 1062 dup"},
+		"no channel":     {raftfsm.RebuildResult{OK: true}, nil, false, 2 * rejoinTimeout, api.PhaseDone, false, "does not replicate"},
+		"mysqld is down": {raftfsm.RebuildResult{OK: true}, &good, true, 2 * rejoinTimeout, api.PhaseDone, false, "its mysqld does not run"},
+		"history":        {raftfsm.RebuildResult{OK: true}, nil, true, 2 * catchUpTimeout, api.PhaseDone, true, ""},
+		"failed":         {raftfsm.RebuildResult{Err: "no room"}, &good, false, 0, api.PhaseDone, false, "no room it has its old data"},
+		"in place":       {raftfsm.RebuildResult{Err: "no way", InPlace: true}, &good, false, 0, api.PhaseDone, false, "no way its old data may have been deleted"},
+		"canceled":       {raftfsm.RebuildResult{Canceled: true, Err: "by me"}, &good, false, 0, api.PhaseDone, false, "by me it has its old data"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tc.rebuilt.Recipient, tc.rebuilt.At = "b", at.UnixMilli()
+			s := raftfsm.State{Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b"}}, Policy: raftfsm.DefaultPolicy(), Primary: "a", RebuildResults: []raftfsm.RebuildResult{tc.rebuilt}}
+			r := &raftfsm.Report{Mysqld: raftfsm.MysqldRunning, Replica: tc.replica}
+			if tc.down {
+				r.Mysqld = raftfsm.MysqldDown
+			}
+			v := raftfsm.View{Nodes: []raftfsm.NodeView{{ID: "b", Report: r}}}
+			st := RebuildsOf(&s, &v, "", "a", at.Add(tc.after)).Rebuilds[0]
+			if st.Phase != tc.phase || st.OK != tc.ok || st.Done != (tc.phase == api.PhaseDone) || !strings.Contains(st.Err+" "+st.Holds+st.Doing, tc.text) {
+				t.Errorf("%+v", st)
+			}
+		})
+	}
+}
+
+// A rebuild stays done when its node leaves the ack set again.
+func TestRebuildStaysDone(t *testing.T) {
+	at := time.UnixMilli(1_800_000_000_000)
+	for name, tc := range map[string]struct {
+		index uint64        // of the event that lists the ack set
+		after time.Duration // time from the end of the copy to that event
+		acker string
+		done  bool
+	}{
+		"rejoined and left":        {12, time.Second, "b", true},
+		"acker before the rebuild": {8, -time.Minute, "b", false},
+		"another node joined":      {12, time.Second, "c", false},
+	} {
+		s := raftfsm.State{Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b"}}, Policy: raftfsm.DefaultPolicy(), Primary: "a",
+			RebuildResults: []raftfsm.RebuildResult{{Recipient: "b", Index: 10, OK: true, At: at.UnixMilli()}},
+			Events:         []raftfsm.Event{{Index: tc.index, At: at.Add(tc.after).UnixMilli(), Kind: raftfsm.CmdAcks, Acks: &raftfsm.AckSet{K: 1, Names: []string{tc.acker}}}}}
+		if st := RebuildsOf(&s, &raftfsm.View{}, "", "a", at.Add(rejoinTimeout/2)).Rebuilds[0]; st.Done != tc.done || st.OK != tc.done {
+			t.Errorf("%s: %+v", name, st)
+		}
+	}
+}
