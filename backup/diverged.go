@@ -3,14 +3,14 @@
 package backup
 
 import (
-	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/replay"
 	"ha/xtra"
 )
 
 // divergedFromLogs returns the transactions of a backup without which the replayed logs continue. After a failover
 // that lost data, either the backup or the logs may hold the lost transactions.
-func divergedFromLogs(m xtra.Manifest, logs mysqlctl.Replayed) gtid.Set {
+func divergedFromLogs(m xtra.Manifest, logs replay.Prepared) gtid.Set {
 	if logs.Files == 0 || len(m.Executed.State()) > 0 { // with MariaDB's GTIDs, the replay refuses two histories
 		return gtid.Set{}
 	}

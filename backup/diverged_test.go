@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/replay"
 	"ha/xtra"
 )
 
@@ -24,7 +24,7 @@ func TestDivergedFromLogs(t *testing.T) {
 		"the logs have lost transactions":  {former + ":1-3," + next + ":1-2", former + ":1-7", -time.Minute, next + ":1-2"},
 	} {
 		m := xtra.Manifest{Executed: gtid.MustParse(c.backup), Began: began}
-		logs := mysqlctl.Replayed{Files: 1, Known: gtid.MustParse(c.logs), Last: began.Add(c.logsEnd)}
+		logs := replay.Prepared{Files: 1, Known: gtid.MustParse(c.logs), Last: began.Add(c.logsEnd)}
 		if got := divergedFromLogs(m, logs).String(); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}

@@ -11,9 +11,9 @@ import (
 
 	"ha/backup/plan"
 	"ha/internal/coded"
-	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/replay"
 )
 
 // Until is the time or GTID at which the replay of binary logs stops.
@@ -52,13 +52,13 @@ func parseTransaction(text string) (gtid.Set, bool) {
 
 // prepare extracts the transactions of one stage from its binary logs, and stores them next to the restored data.
 // It reports whether there are any.
-func (r *Restore) prepare(ctx context.Context, binlogs *mysqlctl.Binlogs, m *Restored, stage int) (bool, error) {
+func (r *Restore) prepare(ctx context.Context, replayer *replay.Replayer, m *Restored, stage int) (bool, error) {
 	last, until := stage == len(r.staged)-1, binlog.Until{}
 	if last {
 		until = r.Until
 		until.Misdated = r.chosen.Misdated
 	}
-	found, err := binlogs.PrepareReplay(ctx, m.Set, r.staged[stage], until)
+	found, err := replayer.Prepare(ctx, m.Set, r.staged[stage], until)
 	if err != nil {
 		return false, r.explainReplay(stage, err)
 	}
@@ -123,8 +123,8 @@ func tooLate(err error) error {
 }
 
 // checkMemory refuses a replay that needs the rows of MEMORY tables to get durable tables right.
-func (r *Restore) checkMemory(ctx context.Context, binlogs *mysqlctl.Binlogs, m *Restored) (err error) {
-	if m.MemoryLosses, err = binlogs.MemoryLosses(ctx, m.Executed, m.Set); err != nil {
+func (r *Restore) checkMemory(ctx context.Context, replayer *replay.Replayer, m *Restored) (err error) {
+	if m.MemoryLosses, err = replayer.MemoryLosses(ctx, m.Executed, m.Set); err != nil {
 		return coded.Failed("check the binary logs for MEMORY tables: %w", err)
 	}
 	if len(m.MemoryLosses) == 0 || r.Fallback {
@@ -152,18 +152,18 @@ func (r *Restore) checkRecomputed(found []string, err error) error {
 }
 
 // replay makes the temporary server apply the transactions that prepare extracted from the binary logs.
-func (r *Restore) replay(ctx context.Context, binlogs *mysqlctl.Binlogs, m *Restored, stage int, progress func(Progress)) error {
+func (r *Restore) replay(ctx context.Context, replayer *replay.Replayer, m *Restored, stage int, progress func(Progress)) error {
 	if stage == 0 { // later histories began with empty MEMORY tables
-		if err := r.checkMemory(ctx, binlogs, m); err != nil {
+		if err := r.checkMemory(ctx, replayer, m); err != nil {
 			return err
 		}
 	}
-	recomputed, counters, err := binlogs.Recomputed(m.Executed, m.Set)
+	recomputed, counters, err := replayer.Recomputed(m.Executed, m.Set)
 	if err := r.checkRecomputed(recomputed, err); err != nil {
 		return err
 	}
 	all := m.Set.Beyond(m.Executed).Count()
-	err = binlogs.Replay(ctx, m.Set, r.StartTimeout, func(left uint64) {
+	err = replayer.Apply(ctx, m.Set, r.StartTimeout, func(left uint64) {
 		progress(Progress{Phase: PhaseReplay, Done: int64(all - left), Total: int64(all)})
 	})
 	if err != nil && ctx.Err() == nil {
@@ -176,5 +176,5 @@ func (r *Restore) replay(ctx context.Context, binlogs *mysqlctl.Binlogs, m *Rest
 	if err != nil {
 		return err
 	}
-	return r.checkRecomputed(binlogs.Renumbered(ctx, counters))
+	return r.checkRecomputed(replayer.Renumbered(ctx, counters))
 }

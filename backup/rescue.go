@@ -19,6 +19,7 @@ import (
 	"ha/mysqlctl/binlog/summary"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/process"
+	"ha/mysqlctl/replay"
 	"ha/mysqlctl/temporary"
 	"ha/xtra"
 )
@@ -107,10 +108,10 @@ func (r *Restore) next(ctx context.Context, server *mysqlctl.Server, m *Restored
 	var damage error
 	for _, log := range slices.Backward(slices.Concat(r.staged...)) {
 		var next *Next
-		err := mysqlctl.ScanLog(ctx, log, func(t summary.Transaction) bool {
+		err := replay.ScanLog(ctx, log, func(t summary.Transaction) bool {
 			if t.GTID == id {
 				next = &Next{t, func(ctx context.Context) error {
-					return server.Binlogs.ReplayNext(ctx, m.Set, log, r.Until.GTID, r.StartTimeout)
+					return replay.New(server).ApplyNext(ctx, m.Set, log, r.Until.GTID, r.StartTimeout)
 				}}
 			}
 			return next == nil

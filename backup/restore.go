@@ -24,6 +24,7 @@ import (
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor/detect"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/replay"
 	"ha/mysqlctl/osuser"
 	"ha/mysqlctl/temporary"
 	"ha/raftfsm"
@@ -113,7 +114,7 @@ type Restored struct {
 	// Unlogged is a period in which data was written to the primary without the binary log. The restore lacks that data.
 	Unlogged *archive.Span `json:"unlogged,omitempty"`
 	// MemoryLosses lists the durable tables that may lack rows of MEMORY tables, which needs Restore.Fallback.
-	MemoryLosses []mysqlctl.MemoryLoss `json:"memory_losses,omitempty"`
+	MemoryLosses []replay.MemoryLoss `json:"memory_losses,omitempty"`
 	// Abandoned holds the GTIDs that the backup has, but that the server which wrote the replayed logs did not have.
 	Abandoned string `json:"abandoned,omitempty"`
 	// UnknownEvents lists scheduled events that stay disabled because ha cannot determine whether they were enabled.
@@ -371,10 +372,10 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 // openStage runs the temporary mysqld for one stage of the plan. Each stage but the last ends as the restore did with
 // which the next history began.
 func (r *Restore) openStage(ctx context.Context, server *mysqlctl.Server, m *Restored, stage int, progress func(Progress)) (err error) {
-	last, replay := stage >= len(r.staged)-1, false
+	last, hasLogs := stage >= len(r.staged)-1, false
 	if stage < len(r.staged) {
 		progress(Progress{Phase: "read logs"})
-		if replay, err = r.prepare(ctx, server.Binlogs, m, stage); err != nil {
+		if hasLogs, err = r.prepare(ctx, replay.New(server), m, stage); err != nil {
 			return err
 		}
 	}
@@ -393,8 +394,8 @@ func (r *Restore) openStage(ctx context.Context, server *mysqlctl.Server, m *Res
 	if err == nil && stage == 0 {
 		err = findOmitted(ctx, &m.Manifest, server.Cloner)
 	}
-	if err == nil && replay {
-		err = r.replay(ctx, server.Binlogs, m, stage, progress)
+	if err == nil && hasLogs {
+		err = r.replay(ctx, replay.New(server), m, stage, progress)
 	}
 	if err == nil && !r.Member && last {
 		r.executed, _, err = server.Binlogs.History(ctx)
@@ -425,7 +426,7 @@ func (r *Restore) temporaryServer(ctx context.Context, m *Restored) (*mysqlctl.S
 		}
 	}
 	c := r.catalog.records[r.chosen.Cluster].withTableOptions(r.Server, &m.Manifest)
-	c.ServerID, c.ServerIDIsDefault = mysqlctl.ReplayServerID, false
+	c.ServerID, c.ServerIDIsDefault = replay.ServerID, false
 	c.DataOptions = m.fixedOptions
 	return temporary.New(c, r.data(), filepath.Join(r.dir(), "mysqld.log"), r.suffix(), r.Log, ring.Options...), ring.Install(r.data())
 }

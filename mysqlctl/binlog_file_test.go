@@ -16,6 +16,7 @@ import (
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
+	"ha/mysqlctl/replay"
 )
 
 // logged dumps what a server has beyond have into a log, up to a set, and returns what
@@ -134,10 +135,10 @@ func testLogFileCompressed(t *testing.T, p, _ *mysqltest.Node) {
 	if size, err := binlog.UncompressedSize(packed); size != want.Size() || err != nil {
 		t.Errorf("%d bytes, not %d; %v", size, want.Size(), err)
 	}
-	read := func() (mysqlctl.Replayed, error) {
+	read := func() (replay.Prepared, error) {
 		c := mysqltest.Config(t, t.TempDir())
 		must(t, os.MkdirAll(c.DataDir, 0o750))
-		r, err := mysqlctl.New(c, nil).Binlogs.PrepareReplay(t.Context(), gtid.Set{}, []string{packed}, binlog.Until{})
+		r, err := replay.New(mysqlctl.New(c, nil)).Prepare(t.Context(), gtid.Set{}, []string{packed}, binlog.Until{})
 		if left, _ := filepath.Glob(filepath.Join(c.DataDir, "*.unpacked")); len(left) > 0 {
 			t.Errorf("left: %v", left)
 		}

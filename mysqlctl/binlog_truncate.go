@@ -20,6 +20,7 @@ import (
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/memtable"
 	"ha/mysqlctl/process"
 )
 
@@ -288,8 +289,8 @@ func (s *Binlogs) removeOrphanSchemaDirs(ctx context.Context) {
 }
 
 // oneOf returns a function that reports whether a table is in the list.
-func oneOf(memory []MemoryTable) func(schema, table string) bool {
+func oneOf(memory []memtable.Table) func(schema, table string) bool {
 	return func(schema, table string) bool {
-		return slices.ContainsFunc(memory, func(t MemoryTable) bool { return t.Schema == schema && t.Name == table })
+		return slices.ContainsFunc(memory, func(t memtable.Table) bool { return t.Schema == schema && t.Name == table })
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"ha/internal/fsutil"
 	"ha/mysqlctl/flavor"
 )
 
@@ -94,13 +95,13 @@ func hasRows(base string, t tableFile) (bool, error) {
 	ending, keeps := rowFiles[t.Object.Engine]
 	if !keeps {
 		// BLACKHOLE, MERGE and FEDERATED tables store no rows themselves. MEMORY tables are reloaded from
-		// the primary whenever a replica starts, so a clone gets their rows too (see Refill).
+		// the primary whenever a replica starts, so a clone gets their rows too (see memtable.Refill).
 		return false, nil
 	}
 	if i := strings.LastIndexByte(base, '_'); i > 0 {
 		base = base[:i]
 	}
-	names, err := filepath.Glob(globQuoted(base) + "*" + ending) // the wildcard matches the files of partitions
+	names, err := filepath.Glob(fsutil.GlobQuoted(base) + "*" + ending) // the wildcard matches the files of partitions
 	if err != nil {
 		return false, err
 	}
@@ -110,9 +111,4 @@ func hasRows(base string, t tableFile) (bool, error) {
 		}
 	}
 	return false, nil
-}
-
-// globQuoted escapes the glob metacharacters in path.
-func globQuoted(path string) string {
-	return strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(path)
 }

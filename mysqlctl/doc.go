@@ -4,13 +4,12 @@
 // [Replica] and [Binlogs], and then at the files of your subject:
 //
 //	account*     replication accounts, and a new cluster's first accounts
-//	binlog_*     the server's binary logs: location, PURGE BINARY LOGS, replay and truncation
+//	binlog_*     the server's binary logs: location, PURGE BINARY LOGS and truncation
 //	conn*        running and killing statements, and disconnecting clients
 //	copy_*       CLONE, and the GTIDs of a copy
 //	data_*       what ha keeps with the data: server identity, log locations, the ha schema and relay log files
-//	external*    servers that ha does not manage
 //	memory_*     refilling MEMORY tables after a restart
-//	options_*    option files, and the options of the next start
+//	options_*    the options of the next start, and cluster-wide ones
 //	process*     initializing, starting and stopping mysqld; its command line and init file
 //	replica_*    the replication channel: receiver, applier, relay log, filters and skipped transactions
 //	source*      the primary: read-only mode, semi-sync, the barrier and scheduled events; killing sessions
@@ -19,7 +18,9 @@
 //
 // SQL and behaviour that depend on the server's flavor or version are in package flavor and its implementations,
 // flavor/mysql and flavor/mariadb. The format of binary logs is in package binlog, GTID sets are in gtid, the
-// connection pool is in conn, and watching the operating system process is in process.
+// connection pool is in conn, and watching the operating system process is in process. Servers that ha does not manage
+// are in external, the replay of logs is in replay, the rows of MEMORY tables are in memtable, and the files that
+// my.cnf includes are in optionfile.
 //
 // Each operation is idempotent, and its deadline is that of its context. Three rules hold for all of them:
 //

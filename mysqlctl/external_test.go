@@ -14,15 +14,16 @@ import (
 
 	"ha/internal/polltest"
 	"ha/mysqlctl"
+	"ha/mysqlctl/external"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
 
 // asExternal creates an administrator on a writable server, and logs in as a cutover does.
-func asExternal(t *testing.T, n *mysqltest.Node) *mysqlctl.Foreign {
+func asExternal(t *testing.T, n *mysqltest.Node) *external.Server {
 	t.Helper()
 	n.Exec("CREATE USER admin IDENTIFIED BY 'admin'", "GRANT ALL ON *.* TO admin")
-	f, err := mysqlctl.ConnectForeign(t.Context(), mysqlctl.Source{Host: n.Config.Host, Port: n.Config.Port, User: "admin", Password: "admin", NoTLS: true})
+	f, err := external.Connect(t.Context(), mysqlctl.Source{Host: n.Config.Host, Port: n.Config.Port, User: "admin", Password: "admin", NoTLS: true})
 	must(t, err)
 	t.Cleanup(func() { _ = f.Close() })
 	return f
@@ -215,7 +216,7 @@ func TestGalera(t *testing.T) {
 	refused := func(why string) func() bool {
 		return func() bool {
 			err := f.CheckAlone(ctx)
-			return errors.Is(err, mysqlctl.ErrGaleraPeers) && strings.Contains(err.Error(), why)
+			return errors.Is(err, external.ErrGaleraPeers) && strings.Contains(err.Error(), why)
 		}
 	}
 	polltest.Eventually(t, enough, "two nodes are refused", refused("wsrep_cluster_size is 2"))

@@ -11,14 +11,15 @@ import (
 	"ha/internal/statefile"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/memtable"
 )
 
 // refillRecord is the content of statefile.Refill. The file is removed when the applier has no MEMORY tables to ignore.
 type refillRecord struct {
-	PID    int           `json:"pid"` // the mysqld process that loaded the rows; 0 while that process is starting
-	At     gtid.Set      `json:"at"`  // ignore the tables up to this position
-	Tables []MemoryTable `json:"tables"`
-	Why    string        `json:"why,omitempty"` // why the tables are empty; the applier ignores them until they are reloaded from the primary
+	PID    int              `json:"pid"` // the mysqld process that loaded the rows; 0 while that process is starting
+	At     gtid.Set         `json:"at"`  // ignore the tables up to this position
+	Tables []memtable.Table `json:"tables"`
+	Why    string           `json:"why,omitempty"` // why the tables are empty; the applier ignores them until they are reloaded from the primary
 }
 
 func (n refillRecord) names() string {
@@ -29,13 +30,7 @@ func (n refillRecord) names() string {
 	return strings.Join(names, ", ")
 }
 
-func (n refillRecord) quoted() []string {
-	var names []string
-	for _, t := range n.Tables {
-		names = append(names, t.quoted())
-	}
-	return names
-}
+func (n refillRecord) quoted() []string { return memtable.QuotedNames(n.Tables) }
 
 // refillState reads and writes statefile.Refill.
 type refillState struct {
@@ -49,14 +44,14 @@ type refillState struct {
 }
 
 // recordRefill records which MEMORY tables the next start will load with the primary's rows.
-func (s *refillState) recordRefill(r *Refill) error {
+func (s *refillState) recordRefill(r *memtable.Refill) error {
 	s.passed.Store(nil)
 	if r == nil || len(r.Tables) == 0 {
 		return s.forgetRefill()
 	}
 	n := refillRecord{At: r.At, Why: r.Why}
 	for _, t := range r.Tables {
-		n.Tables = append(n.Tables, MemoryTable{Schema: t.Schema, Name: t.Name})
+		n.Tables = append(n.Tables, memtable.Table{Schema: t.Schema, Name: t.Name})
 	}
 	return s.writeRefill(n)
 }

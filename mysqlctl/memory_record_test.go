@@ -8,6 +8,7 @@ import (
 
 	"ha/internal/statefile"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/memtable"
 )
 
 // An applier that has gone past the position of refilled tables is reported without a write to the record.
@@ -21,7 +22,7 @@ func TestMissedRefill(t *testing.T) {
 		}
 		return text
 	}
-	fill := &Refill{At: gtid.MustParse("0-1-5"), Tables: []MemoryTable{{Schema: "app", Name: "m"}}}
+	fill := &memtable.Refill{At: gtid.MustParse("0-1-5"), Tables: []memtable.Table{{Schema: "app", Name: "m"}}}
 	for _, c := range []struct {
 		policy        relayPolicy
 		executed, why string

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ha/mysqlctl/flavor"
-	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/memtable"
 )
 
 // A restart empties MEMORY tables, so a replica could no longer apply changes to their rows. The replica
@@ -20,56 +20,31 @@ import (
 //
 // The ignored tables and that position are stored in the data directory, to survive an agent restart.
 
-// Refill is the content of a primary's MEMORY tables, as read by [Tables.MemoryRows].
-type Refill struct {
-	At     gtid.Set      `json:"at"` // the primary's gtid_executed when the rows were read
-	Tables []MemoryTable `json:"tables"`
-	// Why is the reason, if the primary's rows could not be read. The replica's MEMORY tables then stay empty.
-	Why string `json:"why,omitempty"`
-}
-
-// MemoryTable is a MEMORY table and the statements that recreate it with its rows. If there are no
-// statements, it only names a table for the applier to ignore.
-type MemoryTable struct {
-	Schema     string   `json:"schema"`
-	Name       string   `json:"name"`
-	Rows       int64    `json:"rows"`
-	Gone       bool     `json:"gone,omitempty"` // the primary has no table of this name
-	Statements []string `json:"statements,omitempty"`
-}
-
-func (t MemoryTable) quoted() string {
-	return flavor.QuoteName(t.Schema) + "." + flavor.QuoteName(t.Name)
-}
-
 // RefillNext sets the rows that the next Start loads into the MEMORY tables; nil loads none.
-func (s *Tables) RefillNext(r *Refill) { s.refill.Store(r) }
+func (s *Tables) RefillNext(r *memtable.Refill) { s.refill.Store(r) }
 
 // refillScript returns the part of the init file that loads the primary's rows into the MEMORY tables. It
 // comes last, because the user's init_file may fill these tables too.
-func (s *Files) refillScript(fl flavor.Flavor, r *Refill) string {
+func (s *Files) refillScript(fl flavor.Flavor, r *memtable.Refill) string {
 	var statements []string
-	if own, err := memoryForms(s.cfg.DataDir); err != nil || len(own) > 0 {
+	if own, err := memtable.Forms(s.cfg.DataDir); err != nil || len(own) > 0 {
 		statements = fl.OpenMemoryTables()
 	}
 	if r != nil && r.Why == "" {
 		for _, t := range r.Tables {
-			statements = append(append(statements, "DROP TABLE IF EXISTS "+t.quoted()), t.Statements...)
+			statements = append(append(statements, "DROP TABLE IF EXISTS "+t.Quoted()), t.Statements...)
 		}
 	}
 	if len(statements) == 0 {
 		return ""
 	}
-	setup := []string{flavor.SessionSetup(true), "SET SESSION sql_log_bin = 0, max_heap_table_size = DEFAULT, foreign_key_checks = 0, sql_mode = " + flavor.Quote(refillMode)}
+	setup := []string{flavor.SessionSetup(true), "SET SESSION sql_log_bin = 0, max_heap_table_size = DEFAULT, foreign_key_checks = 0, sql_mode = " + flavor.Quote(memtable.SQLMode)}
 	return fl.InitScript(append(setup, statements...))
 }
 
-// refillMode is the sql_mode for reloading MEMORY tables. It accepts rows that a stricter mode would reject.
-const refillMode = "ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES"
-
 // checkRefill verifies the row counts of the MEMORY tables that the init file loaded. If a statement
 // fails, mysqld skips the rest of the init file and starts anyway.
-func (s *Tables) checkRefill(ctx context.Context, r *Refill) error {
+func (s *Tables) checkRefill(ctx context.Context, r *memtable.Refill) error {
 	n, ok := s.refills.refilled()
 	if r == nil || !ok {
 		return nil
@@ -80,7 +55,7 @@ func (s *Tables) checkRefill(ctx context.Context, r *Refill) error {
 			continue
 		}
 		var rows int64
-		err := s.conn.readOne(ctx, []any{&rows}, "SELECT COUNT(*) FROM "+t.quoted())
+		err := s.conn.readOne(ctx, []any{&rows}, "SELECT COUNT(*) FROM "+t.Quoted())
 		if err == nil && rows != t.Rows {
 			err = fmt.Errorf("only %d of the MEMORY table's %d rows were loaded", rows, t.Rows)
 		}
@@ -90,13 +65,13 @@ func (s *Tables) checkRefill(ctx context.Context, r *Refill) error {
 	}
 	if n.Why == "" {
 		s.log.Info("MEMORY tables refilled from the primary", "tables", n.names(), "at", n.At)
-	} else if slices.ContainsFunc(n.Tables, func(t MemoryTable) bool { return strings.Contains(t.quoted(), "@") }) { // see decodeFileName
-		rows, err := s.conn.textRows(ctx, selectMemoryTables)
+	} else if slices.ContainsFunc(n.Tables, func(t memtable.Table) bool { return strings.Contains(t.Quoted(), "@") }) { // see memtable.DecodeFileName
+		rows, err := s.conn.textRows(ctx, memtable.SelectAll)
 		if err != nil {
 			return err
 		}
 		for _, v := range rows {
-			if t := (MemoryTable{Schema: v[0], Name: v[1]}); !slices.Contains(n.quoted(), t.quoted()) {
+			if t := (memtable.Table{Schema: v[0], Name: v[1]}); !slices.Contains(n.quoted(), t.Quoted()) {
 				n.Tables = append(n.Tables, t)
 			}
 		}
@@ -123,7 +98,7 @@ func (s *Tables) LogEmptiedTables(ctx context.Context) error {
 			return err
 		}
 		if err := s.logEmptied(ctx, n.Tables[0]); err != nil && !flavor.Is(err, flavor.NoSuchTable) {
-			return fmt.Errorf("log that %s is empty: %w", n.Tables[0].quoted(), err)
+			return fmt.Errorf("log that %s is empty: %w", n.Tables[0].Quoted(), err)
 		}
 		if len(n.Tables) == 1 {
 			break
@@ -133,14 +108,14 @@ func (s *Tables) LogEmptiedTables(ctx context.Context) error {
 }
 
 // logEmptied spares a table that a refill has given the former primary's durable engine.
-func (s *Tables) logEmptied(ctx context.Context, t MemoryTable) error {
+func (s *Tables) logEmptied(ctx context.Context, t memtable.Table) error {
 	const selectDurable = `SELECT COUNT(*) > 0 FROM information_schema.TABLES
  WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? AND ENGINE <> 'MEMORY'`
 	var durable bool
 	if err := s.conn.readOne(ctx, []any{&durable}, selectDurable, t.Schema, t.Name); err != nil || durable {
 		return err
 	}
-	return s.conn.commit(ctx, s.conn.flavor().LogEmptied(t.quoted()))
+	return s.conn.commit(ctx, s.conn.flavor().LogEmptied(t.Quoted()))
 }
 
 // startApplier starts the applier, and makes it ignore MEMORY tables that a restart left empty. Tables that were
@@ -162,7 +137,7 @@ const passRefillTimeout = 2 * time.Second
 
 // applicableRefill returns r without the MEMORY tables whose schema this server does not have yet.
 // Replication will create those tables with all their rows.
-func (s *Tables) applicableRefill(r *Refill) (*Refill, error) {
+func (s *Tables) applicableRefill(r *memtable.Refill) (*memtable.Refill, error) {
 	if r == nil {
 		return nil, nil
 	}
@@ -175,8 +150,8 @@ func (s *Tables) applicableRefill(r *Refill) (*Refill, error) {
 		return nil, err
 	}
 	out := *r
-	out.Tables = slices.DeleteFunc(slices.Clone(r.Tables), func(t MemoryTable) bool {
-		if slices.ContainsFunc(own, func(o MemoryTable) bool { return o.Schema == t.Schema }) {
+	out.Tables = slices.DeleteFunc(slices.Clone(r.Tables), func(t memtable.Table) bool {
+		if slices.ContainsFunc(own, func(o memtable.Table) bool { return o.Schema == t.Schema }) {
 			return false
 		}
 		_, err := os.Stat(filepath.Join(s.cfg.DataDir, t.Schema)) // the directory name differs if the schema name has special characters

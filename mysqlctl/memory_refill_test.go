@@ -14,6 +14,7 @@ import (
 	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/memtable"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -162,7 +163,7 @@ func TestRefill(t *testing.T) {
 
 	// Without rows the tables are left out, and all else is applied.
 	must(t, r.Stop(ctx))
-	r.Tables.RefillNext(&mysqlctl.Refill{Tables: own, Why: "no answer"})
+	r.Tables.RefillNext(&memtable.Refill{Tables: own, Why: "no answer"})
 	must(t, r.Start(ctx))
 	must(t, r.Replica.Follow(ctx, p.Source(), false))
 	p.Exec("UPDATE app.m SET n = 0", "INSERT INTO app.t (v) VALUES ('last')")
@@ -220,7 +221,7 @@ func TestEmptiedTablesWithEncodedNames(t *testing.T) {
 	must(t, r.Stop(ctx))
 	own, err := r.Files.MemoryTables()
 	must(t, err)
-	r.Tables.RefillNext(&mysqlctl.Refill{Tables: own, Why: "no answer"})
+	r.Tables.RefillNext(&memtable.Refill{Tables: own, Why: "no answer"})
 	must(t, r.Start(ctx))
 	must(t, r.Replica.Follow(ctx, p.Source(), false))
 	for _, table := range tables {

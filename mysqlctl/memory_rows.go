@@ -4,15 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"ha/internal/wait"
-	"ha/mysqlctl/compare"
-	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/memtable"
 )
 
 const (
@@ -20,23 +16,31 @@ const (
 	// read them. memoryPause is the pause between attempts.
 	memoryHold  = 500 * time.Millisecond
 	memoryPause = 300 * time.Millisecond
-	// maxRefillBytes limits the total size of the INSERT statements that reload the MEMORY tables.
-	maxRefillBytes = 64 << 20
-	// statementSize is the target size of one statement in the init file. mysqld 9.7 accepts a statement of
-	// 60 kB there, but not one of 120 kB.
-	statementSize = 32 << 10
 )
 
-// ErrTooManyRows means that the rows of the MEMORY tables exceed the size limit.
-var ErrTooManyRows = errors.New("too many rows")
+// MemoryTables lists this server's MEMORY tables. It opens none, and mysqld need not run.
+func (s *Files) MemoryTables() ([]memtable.Table, error) {
+	found, err := memtable.Forms(s.cfg.DataDir)
+	if err != nil {
+		return nil, err
+	}
+	err = s.otherTables(func(_ string, t tableFile) error {
+		m := memtable.Table{Schema: t.Object.Schema, Name: t.Object.Name}
+		if t.Object.Engine == "MEMORY" && !slices.ContainsFunc(found, func(o memtable.Table) bool { return o.Quoted() == m.Quoted() }) {
+			found = append(found, m)
+		}
+		return nil
+	})
+	return found, err
+}
 
 // MemoryRows reads a consistent snapshot of this primary's MEMORY tables for a replica. The second argument
 // lists the replica's MEMORY tables; those that the primary lacks are marked Gone. Each attempt blocks writes
 // to the tables for at most half a second. It retries until ctx ends.
-func (s *Tables) MemoryRows(ctx context.Context, also []MemoryTable) (Refill, error) {
+func (s *Tables) MemoryRows(ctx context.Context, also []memtable.Table) (memtable.Refill, error) {
 	for {
 		r, err := s.memoryRows(ctx, also)
-		if err == nil || errors.Is(err, ErrTooManyRows) || errors.Is(err, ErrUnsupported) || errors.Is(err, ErrNotRunning) {
+		if err == nil || errors.Is(err, memtable.ErrTooManyRows) || errors.Is(err, ErrUnsupported) || errors.Is(err, ErrNotRunning) {
 			return r, err
 		}
 		if !wait.Sleep(ctx, memoryPause) {
@@ -45,189 +49,13 @@ func (s *Tables) MemoryRows(ctx context.Context, also []MemoryTable) (Refill, er
 	}
 }
 
-func (s *Tables) memoryRows(ctx context.Context, also []MemoryTable) (Refill, error) {
+func (s *Tables) memoryRows(ctx context.Context, also []memtable.Table) (memtable.Refill, error) {
 	ctx, cancel := context.WithTimeout(ctx, memoryHold)
 	defer cancel()
-	var out Refill
 	r, err := s.Reader(ctx)
 	if err != nil {
-		return out, err
+		return memtable.Refill{}, err
 	}
 	defer r.Close()
-	tables, err := memoryTables(ctx, r)
-	if err != nil {
-		return out, err
-	}
-	stored, gone, err := onlyInReplicaMemory(ctx, r, also, tables)
-	if err != nil {
-		return out, err
-	}
-	tables = append(tables, stored...)
-	var locks []string
-	for _, t := range tables {
-		locks = append(locks, t.quoted()+" READ")
-	}
-	if len(locks) > 0 {
-		// A transaction's GTID enters gtid_executed before its table locks are released, so the rows read
-		// under this lock match the GTID set.
-		if err := r.Exec(ctx, "LOCK TABLES "+strings.Join(locks, ", ")); err != nil {
-			return out, err
-		}
-	}
-	if out.At, err = r.Executed(ctx); err != nil {
-		return out, err
-	}
-	size := 0
-	for i := range tables {
-		if size, err = memoryTable(ctx, r, &tables[i], size); err != nil {
-			return out, fmt.Errorf("%s.%s: %w", tables[i].Schema, tables[i].Name, err)
-		}
-	}
-	out.Tables = slices.Concat(tables, gone)
-	return out, nil
-}
-
-// onlyInReplicaMemory sorts out a replica's MEMORY tables that are not among the primary's. Those that have another engine
-// on the primary must be refilled too: they were converted, or created under a session's default engine, which is not logged.
-func onlyInReplicaMemory(ctx context.Context, r *compare.Reader, replica, primary []MemoryTable) (stored, gone []MemoryTable, err error) {
-	const selectType = "SELECT TABLE_TYPE FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ?"
-	for _, t := range replica {
-		if slices.ContainsFunc(primary, func(o MemoryTable) bool { return o.quoted() == t.quoted() }) {
-			continue
-		}
-		var tableType string
-		if err := r.Rows(ctx, func(v []string) { tableType = v[0] }, selectType, t.Schema, t.Name); err != nil {
-			return nil, nil, err
-		}
-		switch tableType {
-		case "":
-			gone = append(gone, MemoryTable{Schema: t.Schema, Name: t.Name, Gone: true})
-		case "BASE TABLE":
-			stored = append(stored, MemoryTable{Schema: t.Schema, Name: t.Name})
-		case "VIEW", "SEQUENCE": // the applier will drop the table
-		default:
-			return nil, nil, fmt.Errorf("%w: %s.%s is of the type %s on the primary, and cannot be refilled: rebuild this replica",
-				ErrUnsupported, t.Schema, t.Name, tableType)
-		}
-	}
-	return stored, gone, nil
-}
-
-const selectMemoryTables = "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND TABLE_TYPE <> 'TEMPORARY' AND TABLE_SCHEMA NOT IN " +
-	flavor.SystemSchemas + " ORDER BY TABLE_SCHEMA, TABLE_NAME"
-
-func memoryTables(ctx context.Context, r *compare.Reader) ([]MemoryTable, error) {
-	var tables []MemoryTable
-	var refused error
-	err := r.Rows(ctx, func(v []string) {
-		tables = append(tables, MemoryTable{Schema: v[0], Name: v[1]})
-		if v[2] != "BASE TABLE" {
-			refused = fmt.Errorf("%w: %s.%s is a MEMORY table of the type %s, which cannot be refilled: convert it to InnoDB", ErrUnsupported, v[0], v[1], v[2])
-		}
-	}, selectMemoryTables)
-	return tables, errors.Join(err, refused)
-}
-
-// memoryTable adds to t the statements that recreate it. Triggers are created last, so the INSERTs do not fire them.
-func memoryTable(ctx context.Context, r *compare.Reader, t *MemoryTable, size int) (int, error) {
-	create := ""
-	if err := r.Rows(ctx, func(v []string) { create = v[1] }, "SHOW CREATE TABLE "+t.quoted()); err != nil {
-		return size, err
-	}
-	t.Statements = append(t.Statements, "USE "+flavor.QuoteName(t.Schema), create)
-	described, err := r.Describe(ctx, compare.Table{Schema: t.Schema, Name: t.Name})
-	if err != nil {
-		return size, err
-	}
-	var columns, values []string
-	for _, c := range described.Columns {
-		columns, values = append(columns, flavor.QuoteName(c.Name)), append(values, literalExpr(c))
-	}
-	begin := "INSERT INTO " + t.quoted() + " (" + strings.Join(columns, ", ") + ") VALUES "
-	var b strings.Builder
-	flush := func() {
-		if b.Len() > 0 {
-			t.Statements = append(t.Statements, b.String())
-			b.Reset()
-		}
-	}
-	err = r.Rows(ctx, func(v []string) {
-		t.Rows++
-		if size += len(v[0]); size > maxRefillBytes {
-			return
-		}
-		row := v[0]
-		if len(row) > statementSize {
-			flush()
-			row = t.inParts(row)
-		}
-		if b.Len() > 0 && b.Len()+len(row) > statementSize {
-			flush()
-		}
-		if b.Len() == 0 {
-			b.WriteString(begin)
-		} else {
-			b.WriteString(", ")
-		}
-		b.WriteString("(" + row + ")")
-	}, "SELECT CONCAT_WS(', ', "+strings.Join(values, ", ")+") FROM "+t.quoted())
-	flush()
-	if err == nil && size > maxRefillBytes {
-		err = fmt.Errorf("%w: the MEMORY tables hold more than %d MB in total", ErrTooManyRows, maxRefillBytes>>20)
-	}
-	if err != nil {
-		return size, err
-	}
-	return size, triggers(ctx, r, t)
-}
-
-// longText matches a long hexadecimal literal from literalExpr.
-var longText = regexp.MustCompile("X'[0-9A-F]{20,}'")
-
-// inParts shortens a row that is too long for one statement. It adds statements that build the row's long
-// literals piece by piece in user variables, and returns the row with those variables in their place.
-func (t *MemoryTable) inParts(row string) string {
-	n := 0
-	return longText.ReplaceAllStringFunc(row, func(text string) string {
-		n++
-		variable := "@ha" + strconv.Itoa(n)
-		t.Statements = append(t.Statements, "SET "+variable+" = X''")
-		for part := range slices.Chunk([]byte(text[2:len(text)-1]), statementSize) {
-			t.Statements = append(t.Statements, "SET "+variable+" = CONCAT("+variable+", X'"+string(part)+"')")
-		}
-		return variable
-	})
-}
-
-// literalExpr returns an SQL expression that formats a column's value as an ASCII literal.
-func literalExpr(c compare.Column) string {
-	n := flavor.QuoteName(c.Name)
-	switch {
-	case c.IsNumber():
-	case c.Type == "bit", c.Type == "enum", c.Type == "set":
-		n = "CAST(" + n + " AS UNSIGNED)" // an ENUM may hold a value outside its list
-	case c.Type == "double":
-		// MySQL prints all digits of a DOUBLE only if it is a plain column, and keeps -0 only if it is quoted.
-		n = "IF(" + n + " IS NULL, NULL, CONCAT('''', COALESCE(" + n + ", ''), ''''))"
-	case c.Type == "float":
-		n = "CONCAT('''', CAST(" + n + " AS DOUBLE), '''')" // cast to DOUBLE so that no digits are lost
-	case c.IsTime():
-		n = "CONCAT('''', " + n + ", '''')"
-	default:
-		n = "CONCAT('X''', HEX(" + n + "), '''')"
-	}
-	return "COALESCE(" + n + ", 'NULL')"
-}
-
-func triggers(ctx context.Context, r *compare.Reader, t *MemoryTable) error {
-	return r.Rows(ctx, func(v []string) {
-		set := "SET SESSION sql_mode = " + flavor.Quote(v[5])
-		if !strings.ContainsFunc(v[4], func(r rune) bool { return r > 127 }) {
-			set += ", character_set_client = " + v[6] + ", collation_connection = " + v[7]
-		}
-		t.Statements = append(t.Statements, set,
-			"CREATE DEFINER = "+flavor.Definer(v[0])+" TRIGGER "+flavor.QuoteName(v[1])+" "+v[2]+" "+v[3]+" ON "+t.quoted()+" FOR EACH ROW "+v[4],
-			"SET SESSION character_set_client = utf8mb4, collation_connection = utf8mb4_general_ci, sql_mode = "+flavor.Quote(refillMode))
-	}, `SELECT DEFINER, TRIGGER_NAME, ACTION_TIMING, EVENT_MANIPULATION, ACTION_STATEMENT, SQL_MODE, CHARACTER_SET_CLIENT, COLLATION_CONNECTION
- FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = ? AND EVENT_OBJECT_TABLE = ? ORDER BY EVENT_MANIPULATION, ACTION_TIMING, ACTION_ORDER`, t.Schema, t.Name)
+	return memtable.ReadRows(ctx, r, also)
 }

@@ -31,7 +31,7 @@ var (
 	// ErrReadOnly means that the operation needs a writable server.
 	ErrReadOnly = errors.New("server is read-only")
 	// ErrApplier means that the replication SQL thread has failed or is not running.
-	ErrApplier = errors.New("replication SQL thread stopped")
+	ErrApplier = flavor.ErrApplier
 	// ErrChannels means that the server has more than one replication channel, which ha does not support.
 	ErrChannels = errors.New("several replication channels")
 	// ErrNotSealed means that a replication I/O thread is still running after it was told to stop.

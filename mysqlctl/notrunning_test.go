@@ -39,7 +39,6 @@ func TestOperationsWithoutConnection(t *testing.T) {
 		"Position":                 errOf(s.Replica.Position(ctx)),
 		"Profile":                  errOf(s.Monitor.Profile(ctx)),
 		"Rejoin":                   s.Replica.Rejoin(ctx, Source{}),
-		"Replay":                   s.Binlogs.Replay(ctx, set, 0, nil),
 		"ResetReplica":             s.Replica.ResetReplica(ctx),
 		"SealReplica":              errOf(s.Replica.SealReplica(ctx)),
 		"SetReplicaAck":            s.Replica.SetReplicaAck(ctx, false),

@@ -9,6 +9,7 @@ import (
 
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/option"
+	"ha/mysqlctl/optionfile"
 	"ha/mysqlctl/variable"
 )
 
@@ -19,10 +20,8 @@ func NextOptions(ctx context.Context, c Config) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	var files optionFiles
-	files.read(c.DefaultsFile, 0)
 	values := map[string]string{}
-	for _, arg := range slices.Concat(files.masked, own, inheritedArgs(inherited)) {
+	for _, arg := range slices.Concat(optionfile.Masked(c.DefaultsFile), own, inheritedArgs(inherited)) {
 		if arg == maskedOption {
 			continue
 		}
@@ -75,7 +74,7 @@ func (s *StartOptions) Effective(ctx context.Context) (map[string]string, error)
 	if _, named := values[optimizerSwitch]; named {
 		values[optimizerSwitch] = mergedFlags(args, optimizerSwitch)
 	}
-	running, err := allVariables(ctx, s.conn.read)
+	running, err := s.conn.allVariables(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -113,15 +112,9 @@ func mergedFlags(args []string, name string) string {
 
 // Variables returns all global variables, as SHOW VARIABLES prints them.
 func (s *Monitor) Variables(ctx context.Context) (map[string]string, error) {
-	return allVariables(ctx, s.conn.read)
+	return s.conn.allVariables(ctx)
 }
 
-// Variables is like [Monitor.Variables].
-func (f *Foreign) Variables(ctx context.Context) (map[string]string, error) {
-	return allVariables(ctx, f.read)
-}
-
-func allVariables(ctx context.Context, q flavor.Querier) (map[string]string, error) {
-	rows, err := q.Text(ctx, "SHOW GLOBAL VARIABLES")
-	return pairs(rows), err
+func (s *Connections) allVariables(ctx context.Context) (map[string]string, error) {
+	return flavor.Querier(s.read).Pairs(ctx, "SHOW GLOBAL VARIABLES")
 }

@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"ha/mysqlctl/datadir"
+	"ha/mysqlctl/external"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/option"
 	"ha/mysqlctl/variable"
@@ -67,11 +68,11 @@ func (s *StartOptions) Inheritance(ctx context.Context, args, env, discard []str
 	if err != nil {
 		return in, err
 	}
-	running, err := allVariables(ctx, s.conn.read)
+	running, err := s.conn.allVariables(ctx)
 	if err != nil {
 		return in, err
 	}
-	if running["wsrep_on"] == "ON" && isProvider(running["wsrep_provider"]) {
+	if running["wsrep_on"] == "ON" && external.IsGaleraProvider(running["wsrep_provider"]) {
 		return in, ErrGalera
 	}
 	if err := in.addOptions(ctx, c, own, args); err != nil {
@@ -93,14 +94,6 @@ func (s *StartOptions) Inheritance(ctx context.Context, args, env, discard []str
 	in.Options = slices.DeleteFunc(in.Options, func(i Inherited) bool { return discarded(i.Name()) })
 	in.Lost = slices.DeleteFunc(in.Lost, func(l Loss) bool { return discarded(l.Name) })
 	return in, nil
-}
-
-func pairs(rows [][]string) map[string]string {
-	all := make(map[string]string, len(rows))
-	for _, v := range rows {
-		all[v[0]] = v[1]
-	}
-	return all
 }
 
 func (in *Inheritance) lose(name, what, fix string) { in.Lost = append(in.Lost, Loss{name, what, fix}) }

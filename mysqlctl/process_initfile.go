@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/memtable"
 )
 
 func initFileOf(socket string) string { return socket + ".init" }
@@ -15,7 +16,7 @@ func initFileOf(socket string) string { return socket + ".init" }
 // writeInitFile writes the statements that mysqld runs before it listens. The first ones create or repair
 // the agent's account without a GTID. The statements of the user's init_file come next, because mysqld
 // accepts only one init file. The last ones load the rows of MEMORY tables.
-func (s *StartOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill *Refill) (string, error) {
+func (s *StartOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill *memtable.Refill) (string, error) {
 	userStatements, err := s.configuredInitFile(ctx, fl)
 	if err != nil {
 		return "", err

@@ -10,6 +10,7 @@ import (
 
 	"ha/internal/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/memtable"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -135,7 +136,7 @@ func TestStatementsFollowUsersInitFile(t *testing.T) {
 		ctx, id := mysqltest.Ctx(t, 2*time.Minute), strconv.Itoa(i+1)
 		must(t, os.WriteFile(theirs, []byte("INSERT INTO app.t VALUES ("+id+", 'init')"+end), 0o600))
 		must(t, n.Stop(ctx))
-		n.Tables.RefillNext(&mysqlctl.Refill{Tables: []mysqlctl.MemoryTable{{Schema: "app", Name: "m", Rows: 1,
+		n.Tables.RefillNext(&memtable.Refill{Tables: []memtable.Table{{Schema: "app", Name: "m", Rows: 1,
 			Statements: []string{"CREATE TABLE app.m (v INT) ENGINE=MEMORY", "INSERT INTO app.m VALUES (" + id + ")"}}}})
 		must(t, n.Start(ctx))
 		reports(n.Server, "")

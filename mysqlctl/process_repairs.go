@@ -7,6 +7,7 @@ import (
 
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/memtable"
 )
 
 // repair is one step that fixes what a crash, a rebuild or an operator has left behind. A repair logs
@@ -39,7 +40,7 @@ func (s *Server) repairsBeforeStart(fl flavor.Flavor, w ownSettings) []repair {
 }
 
 // repairsAfterStart returns, in order, the cleanup steps that run once mysqld accepts queries.
-func (s *Server) repairsAfterStart(ctx context.Context, fill *Refill) []repair {
+func (s *Server) repairsAfterStart(ctx context.Context, fill *memtable.Refill) []repair {
 	return []repair{
 		{true, func() { s.Binlogs.removeOrphanSchemaDirs(ctx) }},
 		{fill != nil, func() {

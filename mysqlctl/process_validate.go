@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"ha/mysqlctl/option"
-
 	"ha/mysqlctl/datadir"
+	"ha/mysqlctl/external"
 	"ha/mysqlctl/flavor"
+	"ha/mysqlctl/option"
 	"ha/mysqlctl/process"
 )
 
@@ -108,4 +108,17 @@ func (s *StartOptions) isExtensionOption(ctx context.Context, name string) (bool
 
 func withoutOption(args []string, name string) []string {
 	return slices.DeleteFunc(args, func(arg string) bool { return option.Name(arg) == name || arg == maskedOption })
+}
+
+// ErrGalera means that a server that ha is to manage has Galera replication turned on.
+var ErrGalera = errors.New("ha cannot manage a node of a Galera cluster, because the other nodes would write to it while it is read-only")
+
+// refuseGalera returns ErrGalera if the configured options turn Galera replication on. MariaDB needs wsrep_on for
+// that, and Percona XtraDB Cluster only a provider.
+func refuseGalera(userOpts option.Set) error {
+	on, named := userOpts["wsrep_on"]
+	if !external.IsGaleraProvider(userOpts.Text("wsrep_provider")) || named && !datadir.SameValue(on.Value(), "ON") {
+		return nil
+	}
+	return fmt.Errorf("%w; remove wsrep_provider from the configuration", ErrGalera)
 }

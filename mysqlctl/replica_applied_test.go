@@ -16,6 +16,7 @@ import (
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/mysqltest"
+	"ha/mysqlctl/replay"
 )
 
 const (
@@ -134,7 +135,7 @@ func TestUsedUpGTIDIsNotRestored(t *testing.T) {
 	for i := range copies {
 		copies[i] = mysqltest.Config(t, t.TempDir())
 		p.Snapshot(ctx, copies[i].DataDir)
-		copies[i].ServerID = mysqlctl.ReplayServerID
+		copies[i].ServerID = replay.ServerID
 		copies[i].InspectOnly = true // like the temporary server of a restore
 		copies[i].Options = append(copies[i].Options, "--skip-networking", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index")
 	}
@@ -160,16 +161,16 @@ func TestUsedUpGTIDIsNotRestored(t *testing.T) {
 		logs, err := filepath.Glob(filepath.Join(p.Config.DataDir, "binlog.0?????"))
 		must(t, err)
 		n := mysqltest.Wrap(t, c)
-		plan, err := n.Binlogs.PrepareReplay(ctx, have, logs, binlog.Until{})
+		plan, err := replay.New(n.Server).Prepare(ctx, have, logs, binlog.Until{})
 		must(t, err)
 		must(t, n.Start(ctx))
 		if i == len(copies)-1 {
 			n.Exec("SET STATEMENT sql_log_bin = 0 FOR CREATE TABLE app.cache (id INT) ENGINE = MEMORY")
 		}
-		if found, _, err := n.Binlogs.Recomputed(have, plan.Set); err != nil || len(found) != 1 || found[0] != alter {
+		if found, _, err := replay.New(n.Server).Recomputed(have, plan.Set); err != nil || len(found) != 1 || found[0] != alter {
 			t.Errorf("replay %d: recomputed statements %v, error %v", i, found, err)
 		}
-		err = n.Binlogs.Replay(ctx, plan.Set, time.Minute, func(uint64) {})
+		err = replay.New(n.Server).Apply(ctx, plan.Set, time.Minute, func(uint64) {})
 		if !strings.Contains(fmt.Sprint(err), "transaction "+alter+" ") {
 			t.Errorf("replay %d does not blame %s: %v", i, alter, err)
 		}

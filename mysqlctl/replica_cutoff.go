@@ -17,6 +17,7 @@ import (
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/memtable"
 )
 
 // partlyApplied is part of the reason in [statefile.Unverified] after such a cut.
@@ -315,7 +316,7 @@ func (w *cutoffWatch) judge(ctx context.Context, executed gtid.Set) error {
 }
 
 // nontransactional describes the tables of a change in which a part of it does harm.
-func (w *cutoffWatch) nontransactional(ctx context.Context, c binlog.Change) (tables []string, inMemory []MemoryTable, err error) {
+func (w *cutoffWatch) nontransactional(ctx context.Context, c binlog.Change) (tables []string, inMemory []memtable.Table, err error) {
 	const query = `SELECT IF(t.TABLE_TYPE = 'SEQUENCE', 'SEQUENCE', t.ENGINE), e.TRANSACTIONS FROM information_schema.TABLES t
  JOIN information_schema.ENGINES e ON e.ENGINE = t.ENGINE WHERE t.TABLE_SCHEMA = ? AND t.TABLE_NAME = ?`
 	if c.Nontransactional && len(c.Tables) == 0 {
@@ -336,16 +337,16 @@ func (w *cutoffWatch) nontransactional(ctx context.Context, c binlog.Change) (ta
 			tables = append(tables, name)
 		}
 		if engine == "MEMORY" {
-			inMemory = append(inMemory, MemoryTable{Schema: table[0], Name: table[1]})
+			inMemory = append(inMemory, memtable.Table{Schema: table[0], Name: table[1]})
 		}
 	}
 	return tables, inMemory, nil
 }
 
 // reload has MEMORY tables read from the primary again, because a comparison leaves them out.
-func (w *cutoffWatch) reload(tables []MemoryTable) error {
+func (w *cutoffWatch) reload(tables []memtable.Table) error {
 	record, _ := w.refills.refilled()
-	tables = slices.DeleteFunc(tables, func(t MemoryTable) bool { return slices.Contains(record.quoted(), t.quoted()) })
+	tables = slices.DeleteFunc(tables, func(t memtable.Table) bool { return slices.Contains(record.quoted(), t.Quoted()) })
 	if len(tables) == 0 {
 		return nil
 	}

@@ -76,7 +76,7 @@ func (s *Server) distrustInterrupted(ctx context.Context, fl flavor.Flavor) erro
 // power loss can undo that even after the commit. A difference is left to an operator: if the primary has lost power
 // too, the replica's rows may be the right ones.
 func (s *Files) distrustUnsynced() error {
-	paths, _ := filepath.Glob(filepath.Join(globQuoted(s.cfg.DataDir), "*", "*.M[AY]D"))
+	paths, _ := filepath.Glob(filepath.Join(fsutil.GlobQuoted(s.cfg.DataDir), "*", "*.M[AY]D"))
 	tables, undecoded := map[[2]string]bool{}, false
 	for _, path := range paths {
 		if schema, name, ok := tableOfFile(path); ok {

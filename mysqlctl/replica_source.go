@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	"ha/mysqlctl/external"
 	"ha/mysqlctl/flavor"
 )
 
@@ -26,10 +27,10 @@ func (s *Replica) Origin(ctx context.Context) (Source, error) {
 // is assumed to use them if this replica has executed a GTID of any other server.
 func (s *Replica) sourceHasGTIDs(ctx context.Context, src Source) error {
 	has := false
-	f, err := ConnectForeign(ctx, src)
+	f, err := external.Connect(ctx, src)
 	if err == nil {
 		defer f.Close()
-		has, err = f.flavor.HasGTIDs(ctx, f.read)
+		has, err = f.Flavor().HasGTIDs(ctx, f.Querier())
 	} else {
 		var st Status
 		st, err = s.monitor.Status(ctx)

@@ -13,9 +13,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ha/internal/fsutil"
 	"ha/internal/statefile"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/memtable"
 )
 
 // stalledChange is how long a change can have waited for its rest, without writing, when it is cut off.
@@ -226,7 +228,7 @@ func (s *Files) lastLogged() time.Time {
 
 // tablesWrittenAfter returns the application's tables whose data file has one of the extensions, and changed after a time.
 func (s *Files) tablesWrittenAfter(since time.Time, extensions ...string) (tables []string) {
-	paths, _ := filepath.Glob(filepath.Join(globQuoted(s.cfg.DataDir), "*", "*.[A-Z][A-Z][A-Z]"))
+	paths, _ := filepath.Glob(filepath.Join(fsutil.GlobQuoted(s.cfg.DataDir), "*", "*.[A-Z][A-Z][A-Z]"))
 	for _, path := range paths {
 		schema, table, ok := tableOfFile(path)
 		if !ok || !slices.Contains(extensions, filepath.Ext(path)) {
@@ -243,6 +245,6 @@ func (s *Files) tablesWrittenAfter(since time.Time, extensions ...string) (table
 func tableOfFile(path string) (schema, table string, ok bool) {
 	name := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
 	name, _, _ = strings.Cut(name, "#") // a partition's name follows
-	schema = decodeFileName(filepath.Base(filepath.Dir(path)))
-	return schema, decodeFileName(name), schema != "mysql" && schema != "sys" && name != ""
+	schema = memtable.DecodeFileName(filepath.Base(filepath.Dir(path)))
+	return schema, memtable.DecodeFileName(name), schema != "mysql" && schema != "sys" && name != ""
 }

@@ -10,6 +10,7 @@ import (
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/flavor/detect"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/memtable"
 	"ha/mysqlctl/process"
 )
 
@@ -210,6 +211,6 @@ type Tables struct {
 	refills *refillState
 	conn    *Connections
 
-	startedUntouched atomic.Bool            // the server had no user data or accounts when it was started
-	refill           atomic.Pointer[Refill] // the rows that the next Start loads into the MEMORY tables
+	startedUntouched atomic.Bool                     // the server had no user data or accounts when it was started
+	refill           atomic.Pointer[memtable.Refill] // the rows that the next Start loads into the MEMORY tables
 }

@@ -270,26 +270,3 @@ func eventsByName(states []EventState) map[eventName]EventState {
 	}
 	return all
 }
-
-// EventStates returns the states of the external server's scheduled events. The account needs the EVENT privilege.
-func (f *Foreign) EventStates(ctx context.Context) ([]EventState, error) {
-	events, err := listEvents(ctx, f, "TRUE")
-	var states []EventState
-	for _, e := range events {
-		states = append(states, e.state())
-	}
-	return states, err
-}
-
-// RestoreEvents enables or disables each scheduled event on the external server to match its state in
-// the cluster. The external server must be writable.
-func (f *Foreign) RestoreEvents(ctx context.Context, cluster []EventState) error {
-	events, err := listEvents(ctx, f, "TRUE")
-	states := eventsByName(cluster)
-	for _, e := range events {
-		if x, ok := states[e.eventName]; ok && (e.replicaSide() || e.state().Enabled != x.Enabled) {
-			err = errors.Join(err, setEvent(ctx, f, e, x.Enabled))
-		}
-	}
-	return err
-}

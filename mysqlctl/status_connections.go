@@ -14,11 +14,10 @@ type ConnectionUse struct {
 
 // ConnectionUse reads how close the server is to refusing clients.
 func (s *Monitor) ConnectionUse(ctx context.Context) (ConnectionUse, error) {
-	rows, err := flavor.Querier(s.conn.read).Text(ctx, "SHOW GLOBAL STATUS WHERE Variable_name IN ('Threads_connected', 'Connection_errors_max_connections')")
+	counters, err := flavor.Querier(s.conn.read).Pairs(ctx, "SHOW GLOBAL STATUS WHERE Variable_name IN ('Threads_connected', 'Connection_errors_max_connections')")
 	if err != nil {
 		return ConnectionUse{}, err
 	}
-	counters := pairs(rows)
 	limit, err := s.ReadVariable(ctx, "max_connections")
 	return ConnectionUse{Connected: flavor.Number(counters["Threads_connected"]), Limit: flavor.Number(limit),
 		Refused: flavor.Number(counters["Connection_errors_max_connections"])}, err

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"ha/internal/coded"
+	"ha/internal/fsutil"
 	"ha/mysqlctl/conn"
 	"ha/mysqlctl/flavor"
 )
@@ -95,7 +96,7 @@ func (s *Monitor) syncBinlog(ctx context.Context) error {
 	if err != nil || v["log_bin_basename"] == "" {
 		return err
 	}
-	files, err := filepath.Glob(globQuoted(v["log_bin_basename"]) + ".[0-9]*")
+	files, err := filepath.Glob(fsutil.GlobQuoted(v["log_bin_basename"]) + ".[0-9]*")
 	if err != nil {
 		return err
 	}

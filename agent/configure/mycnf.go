@@ -18,6 +18,7 @@ import (
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/option"
+	"ha/mysqlctl/optionfile"
 	"ha/mysqlctl/variable"
 	"ha/raftfsm"
 )
@@ -54,7 +55,7 @@ func (o *options) checkMyCnf(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, api.SettingsTimeout)
 	defer cancel()
 	run := o.server.Config()
-	if digest := mysqlctl.OptionFilesDigest(run); digest != o.myCnf.digest {
+	if digest := optionfile.Digest(run.DefaultsFile); digest != o.myCnf.digest {
 		values, err := mysqlctl.NextOptions(ctx, mysqlctl.Config{Mysqld: run.Mysqld, DefaultsFile: run.DefaultsFile})
 		if err != nil {
 			return err

@@ -14,6 +14,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/external"
 	"ha/raftfsm"
 )
 
@@ -28,20 +29,20 @@ const (
 type cutoverCheck struct {
 	*Service
 	own      *mysqlctl.Server
-	external *mysqlctl.Foreign // nil if the external source is down
-	address  string            // host and port of the external source
-	discard  []string          // settings that the operator has agreed to lose
+	external *external.Server // nil if the external source is down
+	address  string           // host and port of the external source
+	discard  []string         // settings that the operator has agreed to lose
 	// plan holds the messages that are shown before the cutover. notes holds the warnings that are shown after it.
 	plan, notes []string
 }
 
-func (svc *Service) newCheck(o *raftfsm.ExternalSource, f *mysqlctl.Foreign, discard []string) (*cutoverCheck, error) {
+func (svc *Service) newCheck(o *raftfsm.ExternalSource, f *external.Server, discard []string) (*cutoverCheck, error) {
 	n := svc.Node()
 	if n == nil || n.Admin == nil {
 		return nil, coded.Busy("the agent of %s is starting", svc.Config.Name).WithHint("try again in a moment")
 	}
 	if f != nil {
-		if err := f.CheckProduct(n.Admin); err != nil {
+		if err := n.Admin.Connections.CheckProduct(f); err != nil {
 			return nil, host.SourceError(err)
 		}
 	}
@@ -111,7 +112,7 @@ func (c *cutoverCheck) eventsAndSettings(ctx context.Context) error {
 	}
 	var there []mysqlctl.EventState
 	if c.external != nil {
-		if there, err = c.external.EventStates(ctx); err != nil {
+		if there, err = mysqlctl.ExternalEventStates(ctx, c.external); err != nil {
 			return coded.Failed("read the scheduled events of %s: %w", c.address, err)
 		}
 	}
@@ -182,20 +183,20 @@ func (c *cutoverCheck) checkHandBack(ctx context.Context) error {
 
 // profiles reads the settings of this node and of the external source. For this node it returns the values
 // that would apply if it were the primary.
-func (c *cutoverCheck) profiles(ctx context.Context) (own, external mysqlctl.Profile, err error) {
+func (c *cutoverCheck) profiles(ctx context.Context) (own, other external.Profile, err error) {
 	if own, err = c.own.Monitor.Profile(ctx); err != nil {
-		return own, external, coded.Failed("read the settings of %s: %w", c.Config.Name, err)
+		return own, other, coded.Failed("read the settings of %s: %w", c.Config.Name, err)
 	}
 	for _, v := range c.Config.MySQL.PrimaryVariables.List() {
-		own.Set(v)
+		own.Set(v.Name, fmt.Sprint(v.Value))
 	}
-	if external, err = c.external.Profile(ctx); err != nil {
-		return own, external, coded.Failed("read the settings of %s: %w", c.address, err)
+	if other, err = c.external.Profile(ctx); err != nil {
+		return own, other, coded.Failed("read the settings of %s: %w", c.address, err)
 	}
-	return own, external, nil
+	return own, other, nil
 }
 
-func (c *cutoverCheck) compareSettings(now, next mysqlctl.Profile, name string, enabledEvents bool) error {
+func (c *cutoverCheck) compareSettings(now, next external.Profile, name string, enabledEvents bool) error {
 	lost, changed := now.Compare(next, enabledEvents, c.discard)
 	if len(lost) > 0 {
 		return coded.Refused(coded.CodeSettingsLost, "moving the writes to %s would change %s", name, strings.Join(slices.Sorted(maps.Values(lost)), "; ")).

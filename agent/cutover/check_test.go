@@ -10,7 +10,7 @@ import (
 	"ha/api"
 	"ha/config"
 	"ha/internal/coded"
-	"ha/mysqlctl"
+	"ha/mysqlctl/external"
 	"ha/raftfsm"
 )
 
@@ -67,8 +67,8 @@ func TestChangedSettings(t *testing.T) {
 		{variable: "event_scheduler", from: "ON", to: "OFF"},
 		{variable: "event_scheduler", from: "ON", to: "OFF", events: true, refused: true},
 	} {
-		with := func(value string) mysqlctl.Profile {
-			return mysqlctl.Profile{Variables: map[string]string{c.variable: value}}
+		with := func(value string) external.Profile {
+			return external.Profile{Variables: map[string]string{c.variable: value}}
 		}
 		check, done := cutoverCheck{discard: strings.Fields(c.discard)}, api.Cutover{}
 		err := check.compareSettings(with(c.from), with(c.to), "db1", c.events)

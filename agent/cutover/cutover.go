@@ -1,7 +1,7 @@
 // Package cutover moves the writes from an external server to the cluster that replicates from it, and back again.
 // Start at cutover.go. check.go and writers.go have the checks that come before it, and handback.go reverses it.
 //
-// raftfsm/external.go decides how the cluster replicates until then, and mysqlctl/external.go operates on the external
+// raftfsm/external.go decides how the cluster replicates until then, and mysqlctl/external operates on the external
 // server. Putting a running mysqld under an agent's control is in commands/takeover.
 package cutover
 
@@ -25,6 +25,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/external"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -163,7 +164,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	if err := svc.mayCutOver(&s, ask.Off); err != nil {
 		return done, err
 	}
-	var f *mysqlctl.Foreign
+	var f *external.Server
 	if !ask.Off {
 		connect, cancel := context.WithTimeout(ctx, checkTimeout)
 		defer cancel()
@@ -209,7 +210,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	if err != nil {
 		return done, svc.reopenSource(ctx, f, o, fmt.Errorf("the last transaction of %s did not arrive: %w", o.Address(), err), "check the lag in `ha status` and try again")
 	}
-	events, err := f.EventStates(ctx)
+	events, err := mysqlctl.ExternalEventStates(ctx, f)
 	if err == nil {
 		err = check.own.Events.ExpectEvents(ctx, events)
 	}
@@ -227,7 +228,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 
 // quickChecks runs the checks that need no comparison of data: the source's state, scheduled events and
 // settings. f is nil if the source is down.
-func (svc *Service) quickChecks(ctx context.Context, o *raftfsm.ExternalSource, f *mysqlctl.Foreign, ask api.AskCutover) (*cutoverCheck, error) {
+func (svc *Service) quickChecks(ctx context.Context, o *raftfsm.ExternalSource, f *external.Server, ask api.AskCutover) (*cutoverCheck, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	check, err := svc.newCheck(o, f, ask.Discard)
@@ -246,7 +247,7 @@ func (svc *Service) quickChecks(ctx context.Context, o *raftfsm.ExternalSource, 
 }
 
 // stillMayCutOver repeats the quick checks, because the comparison of data may have taken hours.
-func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.ExternalSource, f *mysqlctl.Foreign, ask api.AskCutover) error {
+func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.ExternalSource, f *external.Server, ask api.AskCutover) error {
 	if _, err := svc.quickChecks(ctx, o, f, ask); err != nil {
 		return err
 	}
@@ -262,7 +263,7 @@ func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.ExternalSour
 
 // reopenSource makes the source writable again after a failed cutover, and returns the error for the operator. It
 // first confirms that the cluster still replicates from the source, because a node may have taken over the writes.
-func (svc *Service) reopenSource(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.ExternalSource, why error, next string) error {
+func (svc *Service) reopenSource(ctx context.Context, f *external.Server, o *raftfsm.ExternalSource, why error, next string) error {
 	if follows := svc.conn.RecordHandBack(ctx, true); follows != nil {
 		return coded.NoQuorum("%w; the source may still be read-only: %w", why, follows).WithHint("%s", reopenHint(o.Address(), f))
 	}
@@ -273,12 +274,12 @@ func (svc *Service) reopenSource(ctx context.Context, f *mysqlctl.Foreign, o *ra
 }
 
 // reopenHint tells an operator what to do about a source that stays read-only.
-func reopenHint(source string, f *mysqlctl.Foreign) string {
+func reopenHint(source string, f *external.Server) string {
 	return "if, and only if, `ha status` still shows \"follows " + source + "\", make the source writable again: " + f.ReadOnlyRules().Undo
 }
 
 // cutoverPlan lists the steps of a cutover. f is nil if the source is down.
-func cutoverPlan(source, node, acks string, f *mysqlctl.Foreign) []string {
+func cutoverPlan(source, node, acks string, f *external.Server) []string {
 	first := source + " is assumed to be permanently down: transactions that were not replicated are lost"
 	if f != nil {
 		rules := f.ReadOnlyRules()
@@ -321,7 +322,7 @@ func (svc *Service) mayCutOver(s *raftfsm.State, off bool) error {
 
 // mayClose checks that the source may be made read-only: no other cutover holds its lock, it has all of this node's
 // transactions, and it is not itself a replica. It takes that lock.
-func (svc *Service) mayClose(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.State) error {
+func (svc *Service) mayClose(ctx context.Context, f *external.Server, s *raftfsm.State) error {
 	r := svc.LastReport()
 	if err := f.LockCutover(ctx); err != nil {
 		return coded.Busy("%w", err).WithHint("wait until the other cutover has finished")
@@ -358,7 +359,7 @@ func missingAtSource(ctx context.Context, f interface {
 }
 
 // refuseChainedSource returns an error if the external source itself replicates from a server outside the cluster.
-func refuseChainedSource(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.State) error {
+func refuseChainedSource(ctx context.Context, f *external.Server, s *raftfsm.State) error {
 	sources, err := f.Sources(ctx)
 	if err != nil {
 		return coded.Failed("read the source's replication channels: %w", err)
@@ -373,7 +374,7 @@ func refuseChainedSource(ctx context.Context, f *mysqlctl.Foreign, s *raftfsm.St
 }
 
 // awaitLastTransaction waits until this node has applied the read-only source's last transaction.
-func (svc *Service) awaitLastTransaction(ctx context.Context, f *mysqlctl.Foreign, limit time.Duration) (gtid.Set, error) {
+func (svc *Service) awaitLastTransaction(ctx context.Context, f *external.Server, limit time.Duration) (gtid.Set, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	last, err := f.Executed(ctx)
@@ -401,7 +402,7 @@ func (svc *Service) cutOverAlone(ctx context.Context, o raftfsm.ExternalSource, 
 
 // recordCutover retries until the coordinator has recorded the cutover, then waits for the primary. f is nil
 // if the source is down.
-func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gtid.Set, began time.Time, f *mysqlctl.Foreign) (api.Cutover, error) {
+func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gtid.Set, began time.Time, f *external.Server) (api.Cutover, error) {
 	off := f == nil
 	at := api.CutoverAt{Node: svc.ID, Floor: last, Off: off}
 	for until := time.Now().Add(recordTimeout); ; {

@@ -10,6 +10,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/external"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -86,7 +87,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 	}
 	done.Primary, done.ClosedMS = o.Address(), time.Since(began).Milliseconds()
 	if eventsErr == nil {
-		eventsErr = f.RestoreEvents(ctx, events)
+		eventsErr = mysqlctl.RestoreExternalEvents(ctx, f, events)
 	}
 	if eventsErr != nil {
 		addNote(&done, "enable the events that should run on "+o.Address()+" with ALTER EVENT, because enabling them automatically failed: "+eventsErr.Error())
@@ -95,7 +96,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 }
 
 // catchUpSource makes the former source replicate from this primary until it has caught up.
-func (svc *Service) catchUpSource(ctx context.Context, f *mysqlctl.Foreign, o *raftfsm.ExternalSource, ask api.AskCutover) error {
+func (svc *Service) catchUpSource(ctx context.Context, f *external.Server, o *raftfsm.ExternalSource, ask api.AskCutover) error {
 	if !ask.DryRun { // no client may write to the former source while it catches up
 		if err := f.CloseWrites(ctx); err != nil {
 			return coded.Refused(coded.CodeNotReady, "%s was not made read-only: %w", o.Address(), err)

@@ -9,14 +9,14 @@ import (
 	"strings"
 
 	"ha/internal/coded"
-	"ha/mysqlctl"
+	"ha/mysqlctl/external"
 	"ha/mysqlctl/gtid"
 )
 
 // otherWriters refuses if making the external source read-only would not stop all writes to its data.
 func (c *cutoverCheck) otherWriters(ctx context.Context) error {
 	switch err := c.external.CheckAlone(ctx); {
-	case errors.Is(err, mysqlctl.ErrGaleraPeers):
+	case errors.Is(err, external.ErrGaleraPeers):
 		return coded.Refused(coded.CodeNotReady, "%s: %w", c.address, err).
 			WithHint("nothing has changed: send all clients to this node, shut the other nodes down cleanly, disable their services, and try again")
 	case err != nil:
@@ -43,14 +43,14 @@ func (c *cutoverCheck) otherWriters(ctx context.Context) error {
 		return coded.Failed("read the sessions of %s: %w", c.address, err)
 	}
 	if monitor != "" {
-		c.warn("MaxScale monitors %s (%s); these settings of its monitor must stay off: %s", c.address, monitor, mysqlctl.MaxScaleSettings)
+		c.warn("MaxScale monitors %s (%s); these settings of its monitor must stay off: %s", c.address, monitor, external.MaxScaleSettings)
 	}
 	return nil
 }
 
 // confirmFinal returns an error unless the source is still read-only, has no Galera peers, and has committed
 // nothing after last.
-func confirmFinal(ctx context.Context, f *mysqlctl.Foreign, last gtid.Set) error {
+func confirmFinal(ctx context.Context, f *external.Server, last gtid.Set) error {
 	if err := f.CheckAlone(ctx); err != nil {
 		return err
 	}

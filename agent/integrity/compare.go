@@ -20,7 +20,7 @@ import (
 	"ha/health/verify"
 	"ha/internal/coded"
 	"ha/internal/wait"
-	"ha/mysqlctl"
+	"ha/mysqlctl/external"
 	"ha/raftfsm"
 )
 
@@ -145,7 +145,7 @@ func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, send func(
 const accountHint = "give an account for the source: ha verify --data --user ACCOUNT --password-file FILE"
 
 // connectExternal logs in to the external source for a comparison.
-func connectExternal(ctx context.Context, o *raftfsm.ExternalSource, q api.AskVerify) (*mysqlctl.Foreign, error) {
+func connectExternal(ctx context.Context, o *raftfsm.ExternalSource, q api.AskVerify) (*external.Server, error) {
 	if q.User == "" {
 		q.User, q.Password = o.User, o.Password
 	}

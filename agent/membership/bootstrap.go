@@ -22,6 +22,7 @@ import (
 	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/external"
 	"ha/mysqlctl/process"
 	"ha/mysqlctl/temporary"
 	"ha/raftfsm"
@@ -262,7 +263,7 @@ func (svc *Service) detectSource(ctx context.Context) error {
 
 // sourceWaits logs in to the replication source src, and reports whether its commits wait for semi-sync replicas.
 func sourceWaits(ctx context.Context, src mysqlctl.Source) (bool, error) {
-	f, err := mysqlctl.ConnectForeign(ctx, src)
+	f, err := external.Connect(ctx, src)
 	if err != nil {
 		return false, err
 	}

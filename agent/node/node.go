@@ -24,6 +24,7 @@ import (
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/memtable"
 	"ha/raftfsm"
 	"ha/xtra"
 )
@@ -52,7 +53,7 @@ type Config struct {
 	AwaitArchived func(ctx context.Context, set gtid.Set)
 	// Refill, if set, reads the rows of the given MEMORY tables from the primary, and fails if this node is the
 	// primary. order is the token of this node's last order.
-	Refill func(ctx context.Context, order raftfsm.Token, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error)
+	Refill func(ctx context.Context, order raftfsm.Token, tables []memtable.Table) (*memtable.Refill, error)
 	// MayRestart, if set, reports whether this replica's mysqld can be restarted now without harming the cluster.
 	MayRestart func(ctx context.Context) bool
 	// BeginShutdown, if set, prepares the cluster for such a restart. end is called when mysqld has stopped.

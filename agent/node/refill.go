@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ha/internal/wait"
-	"ha/mysqlctl"
+	"ha/mysqlctl/memtable"
 	"ha/raftfsm"
 )
 
@@ -44,7 +44,7 @@ func (n *Node) fetchRows(ctx context.Context, copied bool) {
 	rows, err := n.cfg.Refill(ctx, n.tokens.Now().Token, tables)
 	if err != nil {
 		n.log.Warn("MEMORY tables are not refilled yet", "err", err)
-		rows = &mysqlctl.Refill{Tables: tables, Why: err.Error()}
+		rows = &memtable.Refill{Tables: tables, Why: err.Error()}
 	}
 	n.md.Tables.RefillNext(rows)
 }

@@ -6,22 +6,22 @@ import (
 	"time"
 
 	"ha/agent/node/nodetest"
-	"ha/mysqlctl"
+	"ha/mysqlctl/memtable"
 	"ha/raftfsm"
 )
 
 // emptied is a fake whose MEMORY tables are empty after each start, unless they are refilled.
 type emptied struct {
 	*nodetest.Server
-	tables []mysqlctl.MemoryTable
-	next   *mysqlctl.Refill
+	tables []memtable.Table
+	next   *memtable.Refill
 	refuse bool // it takes no rows
 	why    string
 }
 
-func (f *emptied) MemoryTables() ([]mysqlctl.MemoryTable, error) { return f.tables, nil }
+func (f *emptied) MemoryTables() ([]memtable.Table, error) { return f.tables, nil }
 
-func (f *emptied) RefillNext(r *mysqlctl.Refill) { f.Set(func(*nodetest.State) { f.next = r }) }
+func (f *emptied) RefillNext(r *memtable.Refill) { f.Set(func(*nodetest.State) { f.next = r }) }
 
 func (f *emptied) UnfilledReason() (why string) {
 	f.Set(func(*nodetest.State) { why = f.why })
@@ -52,10 +52,10 @@ func (f *emptied) Stop(context.Context) error { f.Crash(); return nil }
 // restarted once when it does.
 func TestRefill(t *testing.T) {
 	inBubble(t, func(b *bench) {
-		md := &emptied{Server: b.md, tables: []mysqlctl.MemoryTable{{Schema: "app", Name: "m"}}}
+		md := &emptied{Server: b.md, tables: []memtable.Table{{Schema: "app", Name: "m"}}}
 		answers := false
 		b.cfg.Mysqld = nodetest.Parts(md)
-		b.cfg.Refill = func(ctx context.Context, _ raftfsm.Token, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error) {
+		b.cfg.Refill = func(ctx context.Context, _ raftfsm.Token, tables []memtable.Table) (*memtable.Refill, error) {
 			if len(tables) != 1 {
 				t.Errorf("asked for %v", tables)
 			}
@@ -63,7 +63,7 @@ func TestRefill(t *testing.T) {
 				<-ctx.Done()
 				return nil, errTest
 			}
-			return &mysqlctl.Refill{Tables: tables}, nil
+			return &memtable.Refill{Tables: tables}, nil
 		}
 		runs := func() (n int) {
 			b.md.Set(func(f *nodetest.State) { n = f.Runs })

@@ -17,7 +17,7 @@ import (
 	"ha/health/verify"
 	"ha/internal/coded"
 	"ha/internal/wait"
-	"ha/mysqlctl"
+	"ha/mysqlctl/memtable"
 	"ha/raftfsm"
 )
 
@@ -47,16 +47,16 @@ func (m *memoryDonor) memory(ctx context.Context, q api.AskMemory, send func(api
 	send(api.MemoryNote{Refill: &r})
 }
 
-func (m *memoryDonor) memoryRows(ctx context.Context, q api.AskMemory) (mysqlctl.Refill, error) {
+func (m *memoryDonor) memoryRows(ctx context.Context, q api.AskMemory) (memtable.Refill, error) {
 	if s := m.Cluster.State(); s.Primary != m.ID || s.Phase != raftfsm.PhaseSettled {
-		return mysqlctl.Refill{}, coded.Busy("%s is not the primary, or a change of primary is in progress", m.Config.Name)
+		return memtable.Refill{}, coded.Busy("%s is not the primary, or a change of primary is in progress", m.Config.Name)
 	}
 	if why, _ := localdb.Unreadable(m.Env); why != "" { // fail at once, because the requesting replica is starting its mysqld and must not be delayed
-		return mysqlctl.Refill{}, coded.Busy("%s cannot be read: %s", m.Config.Name, why)
+		return memtable.Refill{}, coded.Busy("%s cannot be read: %s", m.Config.Name, why)
 	}
 	own, free, err := m.reader.Open(ctx)
 	if err != nil {
-		return mysqlctl.Refill{}, err
+		return memtable.Refill{}, err
 	}
 	defer free()
 	return own.Tables.MemoryRows(ctx, q.Tables)
@@ -72,7 +72,7 @@ const (
 
 // RefillRows fetches the rows of MEMORY tables from the primary; order is the token of this node's last order. It
 // fails at once if there is no primary, because this server may be about to be promoted.
-func (svc *Service) RefillRows(ctx context.Context, order raftfsm.Token, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error) {
+func (svc *Service) RefillRows(ctx context.Context, order raftfsm.Token, tables []memtable.Table) (*memtable.Refill, error) {
 	var last error
 	for began := time.Now(); ; {
 		s, timeout := svc.Cluster.State(), refillTimeout
@@ -97,7 +97,7 @@ func (svc *Service) RefillRows(ctx context.Context, order raftfsm.Token, tables 
 	}
 }
 
-func askMemory(ctx context.Context, client *http.Client, addr string, tables []mysqlctl.MemoryTable) (*mysqlctl.Refill, error) {
+func askMemory(ctx context.Context, client *http.Client, addr string, tables []memtable.Table) (*memtable.Refill, error) {
 	in, err := stream.Open(ctx, client, addr, api.PathMemory, api.AskMemory{Tables: tables})
 	if err != nil {
 		return nil, err

@@ -27,6 +27,7 @@ import (
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
+	"ha/mysqlctl/replay"
 )
 
 //ha:package mysql=test mariadb=long mysql-9=release
@@ -109,7 +110,7 @@ func (r *rig) holds() (gtid.Set, error) {
 	if err := os.MkdirAll(c.DataDir, 0o750); err != nil {
 		return gtid.Set{}, err
 	}
-	found, err := mysqlctl.New(c, nil).Binlogs.PrepareReplay(r.ctx, gtid.Set{}, r.files(r.dir), binlog.Until{})
+	found, err := replay.New(mysqlctl.New(c, nil)).Prepare(r.ctx, gtid.Set{}, r.files(r.dir), binlog.Until{})
 	return found.Set, err
 }
 
@@ -160,15 +161,15 @@ func (r *rig) transactions(names []string) []byte {
 // server's logs, and the parallel applier depends on them.
 func (r *rig) replayed(c mysqlctl.Config, have gtid.Set, files []string) {
 	r.t.Helper()
-	c.ServerID = mysqlctl.ReplayServerID
+	c.ServerID = replay.ServerID
 	c.Options = append(c.Options, "--skip-networking", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index")
 	n := mysqltest.Wrap(r.t, c)
-	found, err := n.Binlogs.PrepareReplay(r.ctx, have, files, binlog.Until{})
+	found, err := replay.New(n.Server).Prepare(r.ctx, have, files, binlog.Until{})
 	if err == nil {
 		err = n.Start(r.ctx)
 	}
 	if err == nil {
-		err = n.Binlogs.Replay(r.ctx, found.Set, 10*time.Second, func(uint64) {})
+		err = replay.New(n.Server).Apply(r.ctx, found.Set, 10*time.Second, func(uint64) {})
 	}
 	if err != nil {
 		r.t.Fatal(err)

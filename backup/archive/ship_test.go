@@ -26,6 +26,7 @@ import (
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
+	"ha/mysqlctl/replay"
 )
 
 func ok(t *testing.T, err error) {
@@ -250,7 +251,7 @@ func (r *shipRig) unpacksWithStandardTools() {
 	}
 	c := mysqltest.Config(r.t, r.t.TempDir())
 	ok(r.t, os.MkdirAll(c.DataDir, 0o750))
-	found, err := mysqlctl.New(c, nil).Binlogs.PrepareReplay(r.ctx, gtid.Set{}, append(r.files(r.dir), r.files(cmd.Dir)...), binlog.Until{})
+	found, err := replay.New(mysqlctl.New(c, nil)).Prepare(r.ctx, gtid.Set{}, append(r.files(r.dir), r.files(cmd.Dir)...), binlog.Until{})
 	if err != nil || !found.Set.Equal(r.executed()) {
 		r.t.Errorf("the unpacked logs hold %s, not %s: %v", found.Set, r.executed(), err)
 	}

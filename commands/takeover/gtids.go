@@ -8,6 +8,7 @@ import (
 	"ha/config/host"
 	"ha/internal/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/external"
 	"ha/mysqlctl/temporary"
 )
 
@@ -15,7 +16,7 @@ import (
 const discardLogs = "binary_logs"
 
 // planRepair decides whether the GTIDs of the replica s must be repaired, and refuses if that would do harm.
-func (t *Takeover) planRepair(ctx context.Context, replica *mysqlctl.Replica, source *mysqlctl.Foreign, served int, discard []string) error {
+func (t *Takeover) planRepair(ctx context.Context, replica *mysqlctl.Replica, source *external.Server, served int, discard []string) error {
 	repair, err := replica.PlanGTIDRepair(ctx, source)
 	if err != nil {
 		return host.SourceError(err)
@@ -47,7 +48,7 @@ func (t *Takeover) repairGTIDs(ctx context.Context) error {
 	if !t.before.RepairGTIDs {
 		return nil
 	}
-	source, err := mysqlctl.ConnectForeign(ctx, *t.before.Source)
+	source, err := external.Connect(ctx, *t.before.Source)
 	if err != nil {
 		return sourceDown(err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"ha/internal/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/external"
 )
 
 // discardMaxScale is the name with which --discard confirms that MaxScale no longer changes the servers.
@@ -23,7 +24,7 @@ func refuseMaxScale(ctx context.Context, monitor *mysqlctl.Monitor, discard []st
 		return nil
 	}
 	return coded.Refused(coded.CodeOtherManager, "MaxScale monitors this server (%s), and its monitor may undo what ha does", sign).
-		WithHint("nothing has changed: in every MaxScale, set these to false with `maxctrl alter monitor`: %s. Then run: ha takeover --discard %s", mysqlctl.MaxScaleSettings, discardMaxScale)
+		WithHint("nothing has changed: in every MaxScale, set these to false with `maxctrl alter monitor`: %s. Then run: ha takeover --discard %s", external.MaxScaleSettings, discardMaxScale)
 }
 
 // discards reports whether the values of --discard include name.

@@ -18,6 +18,7 @@ import (
 	"ha/health/doctor"
 	"ha/internal/coded"
 	"ha/mysqlctl"
+	"ha/mysqlctl/external"
 )
 
 // Takeover is the plan for putting this host's mysqld under an agent's control.
@@ -151,7 +152,7 @@ func Plan(ctx context.Context, c *config.Config, login string, discard []string)
 // the replica restarts. served is the number of servers that replicate from s.
 func (t *Takeover) askSource(ctx context.Context, s *mysqlctl.Server, served int, discard []string) error {
 	src := *t.before.Source
-	f, err := mysqlctl.ConnectForeign(ctx, src)
+	f, err := external.Connect(ctx, src)
 	if err != nil {
 		// A node that joins will replicate from the cluster, so it needs its old source only to repair its GTIDs.
 		if repair, failed := s.Replica.PlanGTIDRepair(ctx, nil); len(t.cfg.Join) > 0 && failed == nil && !repair.Needed {
@@ -160,7 +161,7 @@ func (t *Takeover) askSource(ctx context.Context, s *mysqlctl.Server, served int
 		return sourceDown(err)
 	}
 	defer f.Close()
-	if err := f.CheckProduct(s); err != nil {
+	if err := s.Connections.CheckProduct(f); err != nil {
 		return host.SourceError(err)
 	}
 	if err := t.planRepair(ctx, s.Replica, f, served, discard); err != nil {

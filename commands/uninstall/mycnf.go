@@ -14,9 +14,8 @@ import (
 	"ha/internal/fsutil"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/option"
+	"ha/mysqlctl/optionfile"
 )
-
-const maxIncludeDepth = 10
 
 var (
 	serverGroup = regexp.MustCompile(`(?i)^\[\s*(mysqld|mariadbd?|server|client-server|galera)(-[\d.]+)?\s*\]`)
@@ -38,7 +37,7 @@ func optionIn(line string) option.Option {
 // walk visits the lines of the server's groups in the order in which mysqld reads them.
 func walk(path string, depth int, visit func(file, line string)) {
 	text, err := os.ReadFile(path)
-	if err != nil || depth > maxIncludeDepth {
+	if err != nil || depth > optionfile.MaxIncludeDepth {
 		return
 	}
 	forServer := false
@@ -97,7 +96,7 @@ func (u *Uninstall) includeLast() error {
 	if err != nil {
 		return err
 	}
-	before, text := included(u.MyCnf), ownInclude.ReplaceAllString(string(old), "")
+	before, text := optionfile.Paths(u.MyCnf), ownInclude.ReplaceAllString(string(old), "")
 	if filepath.Dir(u.File) == filepath.Dir(u.MyCnf) {
 		text = strings.TrimRight(text, "\n") + "\n\n" + include
 	}

@@ -13,17 +13,13 @@ import (
 
 	"ha/internal/coded"
 	"ha/internal/fsutil"
-	"ha/mysqlctl"
 	"ha/mysqlctl/option"
+	"ha/mysqlctl/optionfile"
 	"ha/mysqlctl/osuser"
 )
 
 // optionFileName usually sorts last, because the last value of an option wins.
 const optionFileName = "zz-replication.cnf"
-
-func included(myCnf string) []string {
-	return mysqlctl.OptionFiles(mysqlctl.Config{DefaultsFile: myCnf})
-}
 
 // placeOptions returns the last of the files that the server's unit reads, and the path for the new options. It refuses
 // if the unit does not read agents, the my.cnf of the agent's configuration.
@@ -34,7 +30,7 @@ func placeOptions(read []string, agents string) (myCnf, file string, err error) 
 		if fsutil.MayExist(name) {
 			myCnf = name
 		}
-		found = found || slices.ContainsFunc(included(name), func(path string) bool {
+		found = found || slices.ContainsFunc(optionfile.Paths(name), func(path string) bool {
 			resolved, err := filepath.EvalSymlinks(path)
 			return err == nil && resolved == wanted
 		})

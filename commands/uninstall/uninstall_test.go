@@ -15,6 +15,7 @@ import (
 	"ha/api"
 	"ha/internal/coded"
 	"ha/internal/fsutil"
+	"ha/mysqlctl/optionfile"
 	"ha/raftfsm"
 )
 
@@ -83,7 +84,7 @@ func TestOptionsAreReadLast(t *testing.T) {
 			}
 			text, _ := os.ReadFile(u.File)
 			const want = "\n[mysqld]\nport=\"1\"\nplugin-load-add=\"a\"\nread_only=\"ON\"\nplugin-load-add=\"b\"\n"
-			if files := included(u.MyCnf); files[len(files)-1] != u.File || !strings.HasSuffix(string(text), want) {
+			if files := optionfile.Paths(u.MyCnf); files[len(files)-1] != u.File || !strings.HasSuffix(string(text), want) {
 				t.Errorf("mysqld reads %v, with:\n%s", files, text)
 			}
 		})
@@ -133,7 +134,7 @@ func TestSecondUninstallOnThePrimary(t *testing.T) {
 			t.Fatal(err)
 		}
 		text, _ := os.ReadFile(u.File)
-		files := included("my.cnf")
+		files := optionfile.Paths("my.cnf")
 		if !strings.HasSuffix(string(text), "[mysqld]\n"+c.want+"log-bin=\"b\"\n") || slices.IndexFunc(files, isOwnFile) != len(files)-1 || fsutil.Exists(old) != (old == u.File) {
 			t.Errorf("%q: mysqld reads %v, with:\n%s", c.myCnf, files, text)
 		}

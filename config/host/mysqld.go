@@ -19,6 +19,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/statefile"
 	"ha/mysqlctl"
+	"ha/mysqlctl/external"
 	"ha/mysqlctl/option"
 	"ha/raftnode"
 )
@@ -95,7 +96,7 @@ var sourceRefusals = []struct {
 	{mysqlctl.ErrNoGTIDs, coded.CodeNoGTIDs, ": failover to another replica requires GTIDs",
 		"set gtid_mode to OFF_PERMISSIVE on all servers, then to ON_PERMISSIVE, then to ON (no restart is needed), and try again"},
 	{mysqlctl.ErrIncompleteGTIDs, coded.CodeNoGTIDs, "", "start the server as before and run `ha takeover`, which corrects that"},
-	{mysqlctl.ErrOtherProduct, coded.CodeNotReady, "", "to change the product, create a new cluster and load a dump of the source into it"},
+	{external.ErrOtherProduct, coded.CodeNotReady, "", "to change the product, create a new cluster and load a dump of the source into it"},
 	{mysqlctl.ErrOwnTransactions, coded.CodeErrant, "", "inspect them with mariadb-binlog. If they changed no data that matter, run RESET MASTER on this " +
 		"replica and try again; the cutover compares the data. Otherwise copy the replica from its source again"},
 	{mysqlctl.ErrNamedChannels, coded.CodeNotReady, "",

@@ -14,6 +14,7 @@ import (
 
 	"ha/api"
 	"ha/mysqlctl"
+	"ha/mysqlctl/external"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -171,7 +172,7 @@ func TestCompare(t *testing.T) {
 		defaultRole = "SET DEFAULT ROLE comparer FOR admin"
 	}
 	p.Exec("CREATE DATABASE hid", "CREATE USER admin IDENTIFIED BY 'admin'", "CREATE ROLE comparer", "CREATE USER job@localhost",
-		"GRANT "+strings.Join(mysqlctl.ComparePrivileges, ", ")+" ON *.* TO comparer", "GRANT comparer TO admin", defaultRole,
+		"GRANT "+strings.Join(external.ComparePrivileges, ", ")+" ON *.* TO comparer", "GRANT comparer TO admin", defaultRole,
 		"CREATE TABLE hid.dumped (id INT PRIMARY KEY, v CHAR(3)) COLLATE utf8mb4_bin")
 	hidden := []string{"SET sql_log_bin = 1, sql_generate_invisible_primary_key = 1", "CREATE TABLE hid.gipk (v INT)"}
 	hiding := "SET GLOBAL show_gipk_in_create_table_and_information_schema = OFF, GLOBAL sql_select_limit = 1, GLOBAL max_execution_time = 1"
@@ -189,7 +190,7 @@ func TestCompare(t *testing.T) {
 	}
 	source := p.Source()
 	source.User, source.Password = "admin", "admin"
-	outside, err := mysqlctl.ConnectForeign(ctx, source)
+	outside, err := external.Connect(ctx, source)
 	must(t, err)
 	defer outside.Close()
 	if missing, err := outside.MissingPrivileges(ctx, "SELECT", "LOCK TABLES", "DROP"); err != nil || fmt.Sprint(missing) != "[DROP]" {

@@ -32,7 +32,7 @@ var directWrites = map[string]int{
 	"mysqlctl/binlog/compress.go":    1,
 	"mysqlctl/binlog/replay.go":      2,
 	"mysqlctl/binlog_location.go":    1,
-	"mysqlctl/binlog_replay.go":      1,
+	"mysqlctl/replay/replay.go":      1,
 	"mysqlctl/binlog_rewrite.go":     2,
 	"mysqlctl/binlog_truncate.go":    1,
 	"mysqlctl/datadir/persisted.go":  2,

@@ -16,6 +16,9 @@ package flavor
 
 import "errors"
 
+// ErrApplier means that the replication SQL thread has failed or is not running.
+var ErrApplier = errors.New("replication SQL thread stopped")
+
 // ErrUnsupported means that the server's flavor or version lacks a capability.
 var ErrUnsupported = errors.New("not supported by this server version")
 

@@ -78,6 +78,16 @@ func (q Querier) Text(ctx context.Context, query string) (all [][]string, err er
 	return all, err
 }
 
+// Pairs returns the rows of a query with two columns, such as SHOW VARIABLES, by their first column.
+func (q Querier) Pairs(ctx context.Context, query string) (map[string]string, error) {
+	rows, err := q.Text(ctx, query)
+	all := make(map[string]string, len(rows))
+	for _, v := range rows {
+		all[v[0]] = v[1]
+	}
+	return all, err
+}
+
 // ScanText calls f with each row as strings. A NULL is passed as "\x00".
 func ScanText(rows *sql.Rows, f func([]string)) error { return scanText(rows, "\x00", f) }
 

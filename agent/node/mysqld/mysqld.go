@@ -9,6 +9,7 @@ import (
 
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/memtable"
 )
 
 // Server is a node's mysqld. To wrap a part, copy the struct and replace that field.
@@ -90,7 +91,7 @@ type Process interface {
 type Files interface {
 	// DropLogs removes the log files that belong to the data directory dir but are stored outside it.
 	DropLogs(dir string, pause func() bool) (done bool, err error)
-	MemoryTables() ([]mysqlctl.MemoryTable, error)
+	MemoryTables() ([]memtable.Table, error)
 	NewestRelayLog() (string, error)
 	OfflinePosition() (gtid.Set, error)
 	OfflineReceived() (gtid.Set, error)
@@ -198,6 +199,6 @@ type Tables interface {
 	ClusterID(ctx context.Context) (string, error)
 	EnsureSchema(ctx context.Context, clusterID string) error
 	LogEmptiedTables(ctx context.Context) error // writes to the primary's binary log that the tables are empty
-	RefillNext(r *mysqlctl.Refill)              // sets the rows for the next start
+	RefillNext(r *memtable.Refill)              // sets the rows for the next start
 	UnfilledReason() (why string)               // why the tables are still empty, or ""
 }

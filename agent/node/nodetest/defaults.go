@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/memtable"
 )
 
 // The methods in this file are not simulated. They answer as a healthy server does.
@@ -75,10 +76,10 @@ func (*Server) KeyringKeys(context.Context) ([]string, error) { return nil, nil 
 func (*Server) PassLogLocations(string) error { return nil }
 
 // MemoryTables returns no tables.
-func (*Server) MemoryTables() ([]mysqlctl.MemoryTable, error) { return nil, nil }
+func (*Server) MemoryTables() ([]memtable.Table, error) { return nil, nil }
 
 // RefillNext does nothing.
-func (*Server) RefillNext(*mysqlctl.Refill) {}
+func (*Server) RefillNext(*memtable.Refill) {}
 
 // UnfilledReason returns "", which means that no MEMORY table is waiting for its rows.
 func (*Server) UnfilledReason() string { return "" }

@@ -11,6 +11,7 @@ import (
 	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/option"
+	"ha/mysqlctl/optionfile"
 )
 
 // baseline is what the running mysqld was started with.
@@ -96,7 +97,7 @@ func modifiedSinceStart(c mysqlctl.Config) (paths []string) {
 	if err != nil {
 		return nil
 	}
-	for _, path := range mysqlctl.OptionFiles(c) {
+	for _, path := range optionfile.Paths(c.DefaultsFile) {
 		if info, err := os.Stat(path); err == nil && !info.IsDir() && info.ModTime().After(started.ModTime()) {
 			paths = append(paths, path)
 		}

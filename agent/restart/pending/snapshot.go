@@ -18,6 +18,7 @@ import (
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/option"
+	"ha/mysqlctl/optionfile"
 )
 
 const (
@@ -59,7 +60,7 @@ func describeBinary(mysqld string) string {
 // fingerprint changes whenever a snapshot may have changed. Unlike takeSnapshot, it starts no process.
 func fingerprint(c mysqlctl.Config) string {
 	ofData, _, _ := statefile.DataOptions.In(c.DataDir).Read() // takeSnapshot reports a damaged file
-	return fmt.Sprint(describeBinary(c.Mysqld), c.SharedArgs(), ofData, mysqlctl.OptionFilesDigest(c))
+	return fmt.Sprint(describeBinary(c.Mysqld), c.SharedArgs(), ofData, optionfile.Digest(c.DefaultsFile))
 }
 
 // changedOptions returns the sorted names of the options that differ.

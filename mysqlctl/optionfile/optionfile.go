@@ -1,4 +1,6 @@
-package mysqlctl
+// Package optionfile follows the !include and !includedir lines of my.cnf. The meaning of the options is left to
+// mysqld --print-defaults.
+package optionfile
 
 import (
 	"crypto/sha256"
@@ -9,24 +11,31 @@ import (
 	"strings"
 )
 
-// maxIncludeDepth is how deeply mysqld follows !include and !includedir.
-const maxIncludeDepth = 10
+// MaxIncludeDepth is how deeply mysqld follows !include and !includedir.
+const MaxIncludeDepth = 10
 
-// optionFiles lists an option file and what it includes. Their meaning is left to mysqld --print-defaults.
+// optionFiles lists an option file and what it includes.
 type optionFiles struct {
 	paths  []string // files and directories, including missing ones
 	masked []string // options such as password_history, which --print-defaults hides
 }
 
-// OptionFiles returns my.cnf and the files and directories that it includes.
-func OptionFiles(c Config) []string {
+// Paths returns my.cnf and the files and directories that it includes.
+func Paths(myCnf string) []string {
 	var files optionFiles
-	files.read(c.DefaultsFile, 0)
+	files.read(myCnf, 0)
 	return files.paths
 }
 
+// Masked returns the options in those files that --print-defaults hides, such as password_history.
+func Masked(myCnf string) []string {
+	var files optionFiles
+	files.read(myCnf, 0)
+	return files.masked
+}
+
 func (f *optionFiles) read(path string, depth int) {
-	if path == "" || depth > maxIncludeDepth || slices.Contains(f.paths, path) {
+	if path == "" || depth > MaxIncludeDepth || slices.Contains(f.paths, path) {
 		return
 	}
 	f.paths = append(f.paths, path)
@@ -54,10 +63,10 @@ func (f *optionFiles) readDir(dir string, depth int) {
 	}
 }
 
-// OptionFilesDigest changes whenever the options that mysqld reads from files may have changed. It starts no process.
-func OptionFilesDigest(c Config) string {
+// Digest changes whenever the options that mysqld reads from files may have changed. It starts no process.
+func Digest(myCnf string) string {
 	hash := sha256.New()
-	for _, path := range OptionFiles(c) {
+	for _, path := range Paths(myCnf) {
 		text, err := os.ReadFile(path)
 		fmt.Fprintf(hash, "%s %v %s\n", path, err, text)
 		if info, err := os.Stat(path); err == nil {

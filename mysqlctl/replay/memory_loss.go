@@ -1,6 +1,6 @@
 // This file finds the statements that carry rows of MEMORY tables, which a backup does not have, into durable tables.
 
-package mysqlctl
+package replay
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"ha/mysqlctl/binlog/summary"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/memtable"
 )
 
 // MemoryLoss is a transaction that makes a durable table depend on rows that a MEMORY table may have had at the backup.
@@ -29,13 +30,13 @@ func (l MemoryLoss) String() string {
 	return fmt.Sprintf("%s changes %s by reading the MEMORY table %s, whose rows are not in the backup", l.GTID, l.Table, l.Memory)
 }
 
-// MemoryLosses returns the first loss of each table in a replay from the backup's set have to want. Call it before Replay.
-func (s *Binlogs) MemoryLosses(ctx context.Context, have, want gtid.Set) ([]MemoryLoss, error) {
-	rows, err := s.conn.textRows(ctx, selectMemoryTables)
+// MemoryLosses returns the first loss of each table in a replay from the backup's set have to want. Call it before Apply.
+func (s *Replayer) MemoryLosses(ctx context.Context, have, want gtid.Set) ([]MemoryLoss, error) {
+	rows, err := s.applier.Querier().Text(ctx, memtable.SelectAll)
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
-	folding, err := s.conn.textRows(ctx, "SELECT @@lower_case_table_names")
+	folding, err := s.applier.Querier().Text(ctx, "SELECT @@lower_case_table_names")
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +45,7 @@ func (s *Binlogs) MemoryLosses(ctx context.Context, have, want gtid.Set) ([]Memo
 		m.incomplete[m.name(summary.Change{Schema: v[0], Table: v[1]})] = true
 	}
 	seen := have
-	for _, log := range s.replayLogs() {
+	for _, log := range s.logs() {
 		if seen.Contains(want) { // the server's own relay logs follow, which may be encrypted
 			break
 		}

@@ -1,27 +1,46 @@
-package mysqlctl
+// Package replay has the applier of a temporary server apply binary logs, as a restore needs, and checks the result.
+// Start at replay.go. Package backup chooses the logs.
+package replay
 
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
+	"ha/internal/fsutil"
 	"ha/internal/wait"
+	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 )
 
-// ReplayServerID is the server_id of a server that replays logs. It must differ from every server_id in those
+// ServerID is the server_id of a server that replays logs. It must differ from every server_id in those
 // logs, because mysqld skips events that carry its own.
-const ReplayServerID = 1<<32 - 1
+const ServerID = 1<<32 - 1
 
 // acceptLoggedDDL turns off the checks that may have been off on the primary. The log does not say whether they were.
 const acceptLoggedDDL = "SET GLOBAL log_bin_trust_function_creators = ON, GLOBAL innodb_strict_mode = OFF"
 
-// Replayed describes the logs that PrepareReplay has copied for replay.
-type Replayed struct {
+// Replayer replays binary logs on one server.
+type Replayer struct {
+	server  *mysqlctl.Server
+	applier mysqlctl.Applier
+	dataDir string
+	log     *slog.Logger
+}
+
+// New returns a Replayer for a server, which need not be running yet.
+func New(server *mysqlctl.Server) *Replayer {
+	applier := server.Applier()
+	return &Replayer{server: server, applier: applier, dataDir: server.Config().DataDir, log: applier.Log()}
+}
+
+// Prepared describes the logs that Prepare has copied for replay.
+type Prepared struct {
 	Set     gtid.Set  // the executed set after the replay
 	Files   int       // number of logs to replay
 	Reached bool      // the stop point was found
@@ -31,13 +50,13 @@ type Replayed struct {
 	Known   gtid.Set  // the GTIDs in the logs and in their Previous_gtids events
 }
 
-// PrepareReplay copies binary logs, which may be compressed, into the data directory of a stopped server
+// Prepare copies binary logs, which may be compressed, into the data directory of a stopped server
 // as relay logs, so that the server's own applier can replay them. The parameter have is the server's
 // executed GTID set. Logs that hold only executed transactions, and transactions after the stop point
 // until, are left out. It returns ErrGap if transactions are missing before or between the logs,
 // ErrPastTarget if the server is already past the stop point, and ErrUnreadable if a log is damaged.
-func (s *Binlogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []string, until binlog.Until) (Replayed, error) {
-	r := Replayed{Set: have}
+func (s *Replayer) Prepare(ctx context.Context, have gtid.Set, logs []string, until binlog.Until) (Prepared, error) {
+	r := Prepared{Set: have}
 	if !until.GTID.IsEmpty() && have.Contains(until.GTID) {
 		return r, fmt.Errorf("%s: %w", until.Transaction(), binlog.ErrPastTarget)
 	}
@@ -48,7 +67,7 @@ func (s *Binlogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []strin
 			break
 		}
 		relay := relayName(r.Files + 1)
-		log, err := binlog.CopyUntil(ctx, name, filepath.Join(s.cfg.DataDir, relay), have, r.Set, until, &r.Last)
+		log, err := binlog.CopyUntil(ctx, name, filepath.Join(s.dataDir, relay), have, r.Set, until, &r.Last)
 		if err != nil {
 			return r, fmt.Errorf("%s: %w", filepath.Base(name), err)
 		}
@@ -65,57 +84,57 @@ func (s *Binlogs) PrepareReplay(ctx context.Context, have gtid.Set, logs []strin
 		}
 		r.Files, r.Set = r.Files+1, r.Set.Union(log.Found)
 		index.WriteString("./" + relay + "\n")
-		if err := s.cfg.chown(filepath.Join(s.cfg.DataDir, relay)); err != nil {
+		if err := s.applier.Chown(filepath.Join(s.dataDir, relay)); err != nil {
 			return r, err
 		}
 	}
 	if r.Files == 0 {
 		return r, nil
 	}
-	end := filepath.Join(s.cfg.DataDir, relayName(r.Files+1))
-	if err := binlog.WriteEnd(filepath.Join(s.cfg.DataDir, relayName(r.Files)), end); err != nil {
+	end := filepath.Join(s.dataDir, relayName(r.Files+1))
+	if err := binlog.WriteEnd(filepath.Join(s.dataDir, relayName(r.Files)), end); err != nil {
 		return r, fmt.Errorf("write the last relay log: %w", err)
 	}
-	if err := s.cfg.chown(end); err != nil {
+	if err := s.applier.Chown(end); err != nil {
 		return r, err
 	}
 	index.WriteString("./" + relayName(r.Files+1) + "\n")
-	return r, s.writeReplayIndex(index.String())
+	return r, s.writeIndex(index.String())
 }
 
-func (s *Binlogs) writeReplayIndex(text string) error {
-	name := filepath.Join(s.cfg.DataDir, "relay-bin.index")
+func (s *Replayer) writeIndex(text string) error {
+	name := filepath.Join(s.dataDir, "relay-bin.index")
 	if err := os.WriteFile(name, []byte(text), 0o640); err != nil {
 		return err
 	}
-	return s.cfg.chown(name)
+	return s.applier.Chown(name)
 }
 
 func relayName(number int) string { return fmt.Sprintf("relay-bin.%06d", number) }
 
-// Replay applies the logs that PrepareReplay copied before this server started, until the GTID set want
+// Apply applies the logs that Prepare copied before this server started, until the GTID set want
 // is executed. It calls progress with the number of remaining transactions. It returns ErrApplier if a
 // transaction fails or the applier is idle for longer than stall. A single transaction may take hours.
-func (s *Binlogs) Replay(ctx context.Context, want gtid.Set, stall time.Duration, progress func(left uint64)) error {
-	fl := s.conn.flavor()
-	if err := s.conn.exec(ctx, acceptLoggedDDL); err != nil {
+func (s *Replayer) Apply(ctx context.Context, want gtid.Set, stall time.Duration, progress func(left uint64)) error {
+	fl := s.applier.Flavor()
+	if err := s.applier.Exec(ctx, acceptLoggedDDL); err != nil {
 		return fmt.Errorf("replay: %w", err)
 	}
-	check, err := s.newReplayCheck(ctx)
+	check, err := s.newCheck(ctx)
 	if err != nil {
 		return fmt.Errorf("replay: %w", err)
 	}
-	memory := memoryFilter{Binlogs: s}
+	memory := memoryFilter{Replayer: s}
 	if err := memory.start(ctx); err != nil {
 		return fmt.Errorf("replay: %w", err)
 	}
 	var last gtid.Set
 	for moved := time.Now(); ; {
-		st, err := s.monitor.Status(ctx)
+		st, err := s.server.Monitor.Status(ctx)
 		if err != nil {
 			return fmt.Errorf("replay: %w", err)
 		}
-		working, err := fl.Applying(ctx, s.conn.read)
+		working, err := fl.Applying(ctx, s.applier.Querier())
 		if err != nil {
 			return fmt.Errorf("replay: %w", err)
 		}
@@ -124,7 +143,7 @@ func (s *Binlogs) Replay(ctx context.Context, want gtid.Set, stall time.Duration
 			last, moved = st.Executed, time.Now()
 		}
 		if time.Since(moved) > stall {
-			return fmt.Errorf("replay: %w: the replication SQL thread has been idle for %s; not executed: %s", ErrApplier, stall, want.Beyond(st.Executed))
+			return fmt.Errorf("replay: %w: the replication SQL thread has been idle for %s; not executed: %s", mysqlctl.ErrApplier, stall, want.Beyond(st.Executed))
 		}
 		failed := st.Replica != nil && st.Replica.SQLError.Number != 0
 		if st.Executed.Contains(want) && !failed {
@@ -143,44 +162,44 @@ func (s *Binlogs) Replay(ctx context.Context, want gtid.Set, stall time.Duration
 			return fmt.Errorf("replay: %w", ctx.Err())
 		}
 	}
-	if err := s.replica.stopApplier(ctx); err != nil {
+	if err := s.applier.Stop(ctx); err != nil {
 		return fmt.Errorf("replay: %w", err)
 	}
 	if err := check.finished(ctx); err != nil {
 		return fmt.Errorf("replay: %w", err)
 	}
-	return s.conn.execUninterrupted(ctx, fl.ResetReplica())
+	return s.applier.ExecUninterrupted(ctx, fl.ResetReplica())
 }
 
-// ReplayNext applies one more transaction on a running server whose replay has stopped just before it. have is the
+// ApplyNext applies one more transaction on a running server whose replay has stopped just before it. have is the
 // set that was replayed, and log is the binary log that holds the transaction.
-func (s *Binlogs) ReplayNext(ctx context.Context, have gtid.Set, log string, next gtid.Set, stall time.Duration) error {
-	if err := s.conn.execUninterrupted(ctx, s.conn.flavor().ResetReplica()); err != nil { // closes the relay log
+func (s *Replayer) ApplyNext(ctx context.Context, have gtid.Set, log string, next gtid.Set, stall time.Duration) error {
+	if err := s.applier.ExecUninterrupted(ctx, s.applier.Flavor().ResetReplica()); err != nil { // closes the relay log
 		return fmt.Errorf("replay: %w", err)
 	}
-	for _, name := range s.replayLogs() {
+	for _, name := range s.logs() {
 		if err := os.Remove(name); err != nil {
 			return fmt.Errorf("replay: %w", err)
 		}
 	}
-	r, err := s.PrepareReplay(ctx, have, []string{log}, binlog.Until{GTID: next, Inclusive: true})
+	r, err := s.Prepare(ctx, have, []string{log}, binlog.Until{GTID: next, Inclusive: true})
 	if err != nil {
 		return err
 	}
 	if !r.Reached {
 		return fmt.Errorf("%s: %w: %s", filepath.Base(log), binlog.ErrGap, next)
 	}
-	return s.Replay(ctx, r.Set, stall, func(uint64) {})
+	return s.Apply(ctx, r.Set, stall, func(uint64) {})
 }
 
-// replayLogs returns the paths of the relay logs that the applier has not purged yet, in order.
-func (s *Binlogs) replayLogs() []string {
-	names, _ := filepath.Glob(filepath.Join(globQuoted(s.cfg.DataDir), "relay-bin.[0-9]*")) // the pattern is valid
+// logs returns the paths of the relay logs that the applier has not purged yet, in order.
+func (s *Replayer) logs() []string {
+	names, _ := filepath.Glob(filepath.Join(fsutil.GlobQuoted(s.dataDir), "relay-bin.[0-9]*")) // the pattern is valid
 	return names
 }
 
 // applierStopReason describes why the applier has stopped.
-func applierStopReason(r *ReplicaStatus) string {
+func applierStopReason(r *mysqlctl.ReplicaStatus) string {
 	if r == nil {
 		return "replication is not set up"
 	}

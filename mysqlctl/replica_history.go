@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"ha/mysqlctl/external"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
@@ -38,7 +39,7 @@ type GTIDRepair struct {
 
 // PlanGTIDRepair compares this server's record of applied transactions with source. source is nil if the server
 // is not a replica, or if its source does not answer.
-func (s *Replica) PlanGTIDRepair(ctx context.Context, source *Foreign) (r GTIDRepair, err error) {
+func (s *Replica) PlanGTIDRepair(ctx context.Context, source *external.Server) (r GTIDRepair, err error) {
 	fl := s.conn.flavor()
 	own, err := fl.Applied(ctx, s.conn.read)
 	switch {
@@ -52,7 +53,7 @@ func (s *Replica) PlanGTIDRepair(ctx context.Context, source *Foreign) (r GTIDRe
 		return r, nil
 	}
 	if own.File != "" {
-		if own.Latest, err = source.flavor.PositionAt(ctx, source.read, own.File, own.Offset); err != nil {
+		if own.Latest, err = source.Flavor().PositionAt(ctx, source.Querier(), own.File, own.Offset); err != nil {
 			return r, err
 		}
 	}
@@ -102,10 +103,10 @@ func completeApplied(own *flavor.Applied, source gtid.Set) (gtid.Set, error) {
 
 // CheckGTIDs returns ErrIncompleteGTIDs if this replica of src needs a repair. It accepts a source that does not answer.
 func (s *Replica) CheckGTIDs(ctx context.Context, src Source) error {
-	source, err := ConnectForeign(ctx, src)
+	source, err := external.Connect(ctx, src)
 	if err == nil {
 		defer source.Close()
-		if err := source.checkProduct(s.conn.flavor()); err != nil {
+		if err := source.CheckProduct(s.conn.flavor()); err != nil {
 			return err
 		}
 	}
@@ -118,7 +119,7 @@ func (s *Replica) CheckGTIDs(ctx context.Context, src Source) error {
 
 // RepairGTIDs makes this replica of source list all transactions that it has applied, and continue after them
 // by GTID. Replication must be stopped. After an interruption it can run again.
-func (s *Replica) RepairGTIDs(ctx context.Context, source *Foreign) error {
+func (s *Replica) RepairGTIDs(ctx context.Context, source *external.Server) error {
 	r, err := s.PlanGTIDRepair(ctx, source)
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package mysqlctl
+package memtable
 
 import (
 	"errors"
@@ -10,31 +10,17 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"ha/internal/fsutil"
 )
 
-// MemoryTables lists this server's MEMORY tables. It opens none, and mysqld need not run.
-func (s *Files) MemoryTables() ([]MemoryTable, error) {
-	found, err := memoryForms(s.cfg.DataDir)
+// Forms lists the MEMORY tables that are defined by .frm files.
+func Forms(dataDir string) ([]Table, error) {
+	files, err := filepath.Glob(filepath.Join(fsutil.GlobQuoted(dataDir), "*", "*.frm"))
 	if err != nil {
 		return nil, err
 	}
-	err = s.otherTables(func(_ string, t tableFile) error {
-		m := MemoryTable{Schema: t.Object.Schema, Name: t.Object.Name}
-		if t.Object.Engine == "MEMORY" && !slices.ContainsFunc(found, func(o MemoryTable) bool { return o.quoted() == m.quoted() }) {
-			found = append(found, m)
-		}
-		return nil
-	})
-	return found, err
-}
-
-// memoryForms lists the MEMORY tables that are defined by .frm files.
-func memoryForms(dataDir string) ([]MemoryTable, error) {
-	files, err := filepath.Glob(filepath.Join(globQuoted(dataDir), "*", "*.frm"))
-	if err != nil {
-		return nil, err
-	}
-	var found []MemoryTable
+	var found []Table
 	for _, path := range files {
 		schema, name := filepath.Base(filepath.Dir(path)), strings.TrimSuffix(filepath.Base(path), ".frm")
 		if slices.Contains([]string{"mysql", "sys", "performance_schema"}, schema) || strings.HasPrefix(name, "#") { // # marks the work files of DDL
@@ -45,7 +31,7 @@ func memoryForms(dataDir string) ([]MemoryTable, error) {
 			return nil, err
 		}
 		if is {
-			found = append(found, MemoryTable{Schema: decodeFileName(schema), Name: decodeFileName(name)})
+			found = append(found, Table{Schema: DecodeFileName(schema), Name: DecodeFileName(name)})
 		}
 	}
 	return found, nil
@@ -75,9 +61,9 @@ func isMemoryForm(path string) (bool, error) {
 
 var encodedCharacter = regexp.MustCompile(`@[0-9a-f]{4}`)
 
-// decodeFileName returns the name of a schema or table. It leaves the short codes of accented and non-Latin letters
-// as they are. Such a name matches no table, and is corrected once the server runs: see checkRefill.
-func decodeFileName(name string) string {
+// DecodeFileName returns the name of a schema or table. It leaves the short codes of accented and non-Latin letters
+// as they are. Such a name matches no table, and is corrected once the server runs.
+func DecodeFileName(name string) string {
 	return encodedCharacter.ReplaceAllStringFunc(strings.TrimSuffix(name, "@@@"), func(code string) string {
 		r, _ := strconv.ParseUint(code[1:], 16, 16)
 		return string(rune(r))

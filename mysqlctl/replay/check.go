@@ -1,6 +1,6 @@
 // This file checks that a replay has applied each transaction as it was logged. See package applied.
 
-package mysqlctl
+package replay
 
 import (
 	"context"
@@ -8,16 +8,17 @@ import (
 	"path/filepath"
 	"slices"
 
+	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
 // Recomputed returns the statements in a replay from have to want that may give other rows than they did on the primary.
-// Call it before Replay, and pass counters to [Binlogs.Renumbered] afterwards.
-func (s *Binlogs) Recomputed(have, want gtid.Set) (found []string, counters []binlog.Counter, err error) {
+// Call it before Apply, and pass counters to [Replayer.Renumbered] afterwards.
+func (s *Replayer) Recomputed(have, want gtid.Set) (found []string, counters []binlog.Counter, err error) {
 	seen := have
-	for _, log := range s.replayLogs() {
+	for _, log := range s.logs() {
 		if seen.Contains(want) { // the server's own relay logs follow, which may be encrypted
 			break
 		}
@@ -36,9 +37,9 @@ func (s *Binlogs) Recomputed(have, want gtid.Set) (found []string, counters []bi
 }
 
 // Renumbered returns the replayed statements that have numbered the rows of a table without a primary key.
-func (s *Binlogs) Renumbered(ctx context.Context, counters []binlog.Counter) (found []string, err error) {
+func (s *Replayer) Renumbered(ctx context.Context, counters []binlog.Counter) (found []string, err error) {
 	for _, c := range counters {
-		keyless, err := checkedServer{s.replica}.LacksPrimaryKey(ctx, c.Schema, c.Table)
+		keyless, err := s.applier.LacksPrimaryKey(ctx, c.Schema, c.Table)
 		if err != nil {
 			return nil, err
 		}
@@ -49,25 +50,25 @@ func (s *Binlogs) Renumbered(ctx context.Context, counters []binlog.Counter) (fo
 	return found, nil
 }
 
-// replayCheck watches one replay.
-type replayCheck struct {
-	*Binlogs
+// check watches one replay.
+type check struct {
+	*Replayer
 	before   gtid.Set          // the transactions that preceded the replay
 	repeated []gtid.DomainGTID // those that failed halfway in a MEMORY table, and are therefore logged twice
 }
 
-func (s *Binlogs) newReplayCheck(ctx context.Context) (*replayCheck, error) {
-	before, err := s.conn.flavor().Executed(ctx, s.conn.read)
-	return &replayCheck{Binlogs: s, before: before}, err
+func (s *Replayer) newCheck(ctx context.Context) (*check, error) {
+	before, err := s.applier.Flavor().Executed(ctx, s.applier.Querier())
+	return &check{Replayer: s, before: before}, err
 }
 
 // stopped examines an applier that has stopped before the end.
-func (c *replayCheck) stopped(ctx context.Context) error {
-	fl, ok := c.conn.flavor().(flavor.Privileged)
+func (c *check) stopped(ctx context.Context) error {
+	fl, ok := c.applier.Flavor().(flavor.Privileged)
 	if !ok {
 		return nil
 	}
-	a, err := c.conn.flavor().ApplierStatus(ctx, c.conn.read)
+	a, err := c.applier.Flavor().ApplierStatus(ctx, c.applier.Querier())
 	if err != nil {
 		return err
 	}
@@ -80,11 +81,11 @@ func (c *replayCheck) stopped(ctx context.Context) error {
 }
 
 // finished examines an applier that was stopped at the end.
-func (c *replayCheck) finished(ctx context.Context) error {
-	if _, ok := c.conn.flavor().(flavor.Privileged); !ok {
+func (c *check) finished(ctx context.Context) error {
+	if _, ok := c.applier.Flavor().(flavor.Privileged); !ok {
 		return nil
 	}
-	a, err := c.conn.flavor().ApplierStatus(ctx, c.conn.read)
+	a, err := c.applier.Flavor().ApplierStatus(ctx, c.applier.Querier())
 	if err != nil {
 		return err
 	}
@@ -97,8 +98,8 @@ func (c *replayCheck) finished(ctx context.Context) error {
 	return c.findReused()
 }
 
-func (c *replayCheck) findReused() error {
-	files, err := c.files.binlogFiles()
+func (c *check) findReused() error {
+	files, err := c.applier.BinlogFiles()
 	if err != nil {
 		return err
 	}
@@ -127,5 +128,5 @@ func appliedDifferently(extra gtid.DomainGTID, applied gtid.Set) error {
 		}
 	}
 	return fmt.Errorf("%w: transaction %s has made other changes than it did on the primary, as ALTER TABLE with NEXTVAL does: "+
-		"restore to a point before it, or from a backup that was taken after it", ErrApplier, cause)
+		"restore to a point before it, or from a backup that was taken after it", mysqlctl.ErrApplier, cause)
 }

@@ -1,4 +1,4 @@
-package mysqlctl_test
+package replay_test
 
 import (
 	"path/filepath"
@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
+	"ha/mysqlctl/replay"
 )
 
 // A replay goes on after changes to MEMORY rows that the backup lacks, and loses nothing else. It can then be continued
@@ -23,7 +23,7 @@ func TestReplayPassesMemoryTables(t *testing.T) {
 	have := p.MustStatus().Executed
 	c := mysqltest.Config(t, t.TempDir())
 	p.Snapshot(ctx, c.DataDir)
-	c.ServerID = mysqlctl.ReplayServerID
+	c.ServerID = replay.ServerID
 	c.Options = append(c.Options, "--skip-networking", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index")
 
 	begin := mysqltest.ByFlavor(t, "DO 0", "BEGIN") // MySQL allows no MEMORY table in a transaction
@@ -45,22 +45,22 @@ func TestReplayPassesMemoryTables(t *testing.T) {
 	must(t, err)
 
 	n := mysqltest.Wrap(t, c)
-	r, err := n.Binlogs.PrepareReplay(ctx, have, logs, binlog.Until{GTID: next})
+	r, err := replay.New(n.Server).Prepare(ctx, have, logs, binlog.Until{GTID: next})
 	must(t, err)
 	must(t, n.Start(ctx))
-	if losses, err := n.Binlogs.MemoryLosses(ctx, have, r.Set); err != nil || len(losses) > 0 {
+	if losses, err := replay.New(n.Server).MemoryLosses(ctx, have, r.Set); err != nil || len(losses) > 0 {
 		t.Errorf("losses: %v, %v", losses, err)
 	}
-	must(t, n.Binlogs.Replay(ctx, r.Set, 20*time.Second, func(uint64) {}))
+	must(t, replay.New(n.Server).Apply(ctx, r.Set, 20*time.Second, func(uint64) {}))
 	const state = "SELECT CONCAT_WS(' ', (SELECT COUNT(*) FROM app.t), (SELECT id FROM app.a), (SELECT COUNT(w) FROM app.b))"
 	if got := n.Value(state); got != "3 7 0" {
 		t.Errorf("after the replay: %s", got)
 	}
-	must(t, n.Binlogs.ReplayNext(ctx, r.Set, logs[len(logs)-2], next, 20*time.Second))
+	must(t, replay.New(n.Server).ApplyNext(ctx, r.Set, logs[len(logs)-2], next, 20*time.Second))
 	if got := n.Value(state); got != "3 8 0" {
 		t.Errorf("after one more transaction: %s", got)
 	}
-	err = n.Binlogs.ReplayNext(ctx, afterNext, logs[len(logs)-1], missing, 20*time.Second)
+	err = replay.New(n.Server).ApplyNext(ctx, afterNext, logs[len(logs)-1], missing, 20*time.Second)
 	if err == nil || !strings.Contains(err.Error(), "on table app.a;") {
 		t.Errorf("got %v for a missing row", err)
 	}

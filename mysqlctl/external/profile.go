@@ -1,10 +1,9 @@
 // This file checks an external account's privileges, and compares the settings of two servers before a cutover.
 
-package mysqlctl
+package external
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,19 +18,10 @@ import (
 // Without them, the server hides some objects or refuses to lock rows.
 var ComparePrivileges = []string{"SELECT", "SHOW VIEW", "TRIGGER", "EVENT", "LOCK TABLES"}
 
-func (f *Foreign) textRows(ctx context.Context, query string) (all [][]string, err error) {
-	return flavor.Querier(f.read).Text(ctx, query)
-}
-
-func (f *Foreign) commitAs(ctx context.Context, charset, collation, statement string) error {
-	err := f.execAll(ctx, "SET character_set_client = "+charset+", collation_connection = "+collation, statement)
-	return errors.Join(err, f.exec(ctx, "SET character_set_client = utf8mb4, collation_connection = utf8mb4_general_ci"))
-}
-
 // MissingPrivileges returns the static privileges in wanted that the session does not hold on all schemas. It takes
 // active roles and partial revokes into account.
-func (f *Foreign) MissingPrivileges(ctx context.Context, wanted ...string) ([]string, error) {
-	grants, err := f.textRows(ctx, "SHOW GRANTS")
+func (s *Server) MissingPrivileges(ctx context.Context, wanted ...string) ([]string, error) {
+	grants, err := s.Querier().Text(ctx, "SHOW GRANTS")
 	if err != nil {
 		return nil, err
 	}
@@ -62,29 +52,22 @@ type Profile struct {
 	Logins map[string]string
 }
 
-// Profile reads the profile of the managed server.
-func (s *Monitor) Profile(ctx context.Context) (Profile, error) {
-	p, err := readProfile(ctx, s.conn.flavor(), s.conn.read)
-	if s.source.SchedulerPaused() {
-		p.Variables["event_scheduler"] = "ON"
-	}
-	return p, err
-}
-
 // Profile reads the profile of the external server.
-func (f *Foreign) Profile(ctx context.Context) (Profile, error) {
-	return readProfile(ctx, f.flavor, f.read)
+func (s *Server) Profile(ctx context.Context) (Profile, error) {
+	return ReadProfile(ctx, s.flavor, s.read)
 }
 
-func readProfile(ctx context.Context, fl flavor.Flavor, q flavor.Querier) (Profile, error) {
+// ReadProfile reads the profile of any server.
+func ReadProfile(ctx context.Context, fl flavor.Flavor, q flavor.Querier) (Profile, error) {
 	p := Profile{Variables: make(map[string]string), Logins: make(map[string]string)}
 	names := slices.Concat(variable.Protections, variable.Behaviours, []string{"event_scheduler", "lower_case_table_names"})
-	rows, err := q.Text(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('"+strings.Join(names, "', '")+"')")
+	variables, err := q.Pairs(ctx, "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('"+strings.Join(names, "', '")+"')")
 	if err != nil {
 		return p, err
 	}
-	p.Variables = pairs(rows)
-	if rows, err = q.Text(ctx, "SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_TYPE = 'AUTHENTICATION' AND PLUGIN_STATUS = 'ACTIVE'"); err != nil {
+	p.Variables = variables
+	rows, err := q.Text(ctx, "SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_TYPE = 'AUTHENTICATION' AND PLUGIN_STATUS = 'ACTIVE'")
+	if err != nil {
 		return p, err
 	}
 	for _, v := range rows {
@@ -102,13 +85,12 @@ func readProfile(ctx context.Context, fl flavor.Flavor, q flavor.Querier) (Profi
 	return p, nil
 }
 
-// Set records v in the profile, so that the profile shows the value that the server will have as the primary.
-func (p Profile) Set(v Variable) {
-	value := fmt.Sprint(v.Value)
-	if now := p.Variables[v.Name]; now == "ON" || now == "OFF" {
+// Set records a variable in the profile, so that the profile shows the value that the server will have as the primary.
+func (p Profile) Set(name, value string) {
+	if now := p.Variables[name]; now == "ON" || now == "OFF" {
 		value = map[bool]string{true: "ON", false: "OFF"}[datadir.SameValue(value, "ON")]
 	}
-	p.Variables[v.Name] = value
+	p.Variables[name] = value
 }
 
 // Compare lists what would change for clients if the writes moved from the server of p to the server of next. lost
@@ -151,4 +133,9 @@ func (p Profile) Compare(next Profile, enabledEvents bool, discard []string) (lo
 		}
 	}
 	return lost, changed
+}
+
+// Variables returns all global variables, as SHOW VARIABLES prints them.
+func (s *Server) Variables(ctx context.Context) (map[string]string, error) {
+	return s.Querier().Pairs(ctx, "SHOW GLOBAL VARIABLES")
 }

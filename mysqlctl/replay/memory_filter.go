@@ -1,6 +1,6 @@
 // This file takes a replay past changes to the rows of MEMORY tables, which a backup does not have.
 
-package mysqlctl
+package replay
 
 import (
 	"context"
@@ -10,29 +10,31 @@ import (
 	"slices"
 	"strings"
 
+	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/binlog/summary"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
+	"ha/mysqlctl/memtable"
 )
 
 // memoryFilter makes the applier ignore a MEMORY table once a change to it has failed. Errors in other tables still end
 // the replay, which they would not in the IDEMPOTENT mode. The filter is removed before the next statement that names
 // the table, because DDL must be applied, and can give the name to a durable table.
 type memoryFilter struct {
-	*Binlogs
+	*Replayer
 	serial  bool
-	ignored []MemoryTable
+	ignored []memtable.Table
 	end     flavor.RelayedTransaction // where the applier stops for the filter to be removed
 }
 
 // start begins the replay. With MEMORY tables it is serial, so that an error interrupts no other transaction.
 func (f *memoryFilter) start(ctx context.Context) error {
-	tables, err := f.conn.textRows(ctx, selectMemoryTables)
+	tables, err := f.applier.Querier().Text(ctx, memtable.SelectAll)
 	if err != nil {
 		return err
 	}
-	fl := f.conn.flavor()
+	fl := f.applier.Flavor()
 	start := []string{fl.StartReplica(flavor.ApplierThread)}
 	if f.serial = len(tables) > 0; f.serial {
 		start = fl.StartSerialReplay(f.end)
@@ -41,19 +43,19 @@ func (f *memoryFilter) start(ctx context.Context) error {
 }
 
 // resume restarts an applier that has stopped because of a MEMORY table, or that ran in parallel. Otherwise it returns
-// ErrApplier.
+// mysqlctl.ErrApplier.
 func (f *memoryFilter) resume(ctx context.Context) error {
-	if err := f.replica.stopApplier(ctx); err != nil { // it may still be stopping
+	if err := f.applier.Stop(ctx); err != nil { // it may still be stopping
 		return err
 	}
-	st, err := f.monitor.Status(ctx)
+	st, err := f.server.Monitor.Status(ctx)
 	if err != nil {
 		return err
 	}
 	if r := st.Replica; r != nil && r.SQLError.Number != 0 {
-		r.SQLError = f.replica.WorkerError(ctx, r.SQLError)
+		r.SQLError = f.server.Replica.WorkerError(ctx, r.SQLError)
 	}
-	fl := f.conn.flavor()
+	fl := f.applier.Flavor()
 	failed, err := f.failedTable(ctx, st.Replica)
 	switch {
 	case err != nil:
@@ -70,14 +72,14 @@ func (f *memoryFilter) resume(ctx context.Context) error {
 		f.log.Warn("the parallel replay has failed: going on with one thread", "why", applierStopReason(st.Replica))
 		f.serial = true
 	default:
-		return fmt.Errorf("%w: %s", ErrApplier, applierStopReason(st.Replica))
+		return fmt.Errorf("%w: %s", mysqlctl.ErrApplier, applierStopReason(st.Replica))
 	}
 	if fl.Has(flavor.KeepsRelayLog) {
 		if err := f.rewind(ctx); err != nil {
 			return fmt.Errorf("rewind the relay log: %w", err)
 		}
 	}
-	filter := fl.IgnoreTables(refillRecord{Tables: f.ignored}.quoted())
+	filter := fl.IgnoreTables(memtable.QuotedNames(f.ignored))
 	return f.run(ctx, append([]string{filter}, fl.StartSerialReplay(f.end)...))
 }
 
@@ -85,7 +87,7 @@ func (f *memoryFilter) resume(ctx context.Context) error {
 // logs that came from no source, but it skips the transactions that it has executed.
 func (f *memoryFilter) rewind(ctx context.Context) error {
 	const kept = ".kept"
-	fl, logs := f.conn.flavor(), f.replayLogs()
+	fl, logs := f.applier.Flavor(), f.logs()
 	if len(logs) == 0 {
 		return os.ErrNotExist
 	}
@@ -94,7 +96,7 @@ func (f *memoryFilter) rewind(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := f.conn.execUninterrupted(ctx, fl.ResetReplica()); err != nil { // deletes the logs
+	if err := f.applier.ExecUninterrupted(ctx, fl.ResetReplica()); err != nil { // deletes the logs
 		return err
 	}
 	var index strings.Builder
@@ -104,7 +106,7 @@ func (f *memoryFilter) rewind(ctx context.Context) error {
 		}
 		index.WriteString("./" + filepath.Base(log) + "\n")
 	}
-	if err := f.writeReplayIndex(index.String()); err != nil {
+	if err := f.writeIndex(index.String()); err != nil {
 		return err
 	}
 	return f.run(ctx, fl.Replay(filepath.Base(logs[0])))
@@ -112,7 +114,7 @@ func (f *memoryFilter) rewind(ctx context.Context) error {
 
 func (f *memoryFilter) run(ctx context.Context, statements []string) error {
 	for _, statement := range statements {
-		if err := f.conn.exec(ctx, statement); err != nil {
+		if err := f.applier.Exec(ctx, statement); err != nil {
 			return err
 		}
 	}
@@ -120,14 +122,14 @@ func (f *memoryFilter) run(ctx context.Context, statements []string) error {
 }
 
 // failedTable returns the MEMORY table that the applier's error names, unless it is ignored already.
-func (f *memoryFilter) failedTable(ctx context.Context, r *ReplicaStatus) (*MemoryTable, error) {
+func (f *memoryFilter) failedTable(ctx context.Context, r *mysqlctl.ReplicaStatus) (*memtable.Table, error) {
 	if r == nil || !f.serial {
 		return nil, nil
 	}
-	rows, err := f.conn.textRows(ctx, selectMemoryTables)
+	rows, err := f.applier.Querier().Text(ctx, memtable.SelectAll)
 	for _, v := range rows {
-		t := MemoryTable{Schema: v[0], Name: v[1]}
-		known := slices.ContainsFunc(f.ignored, func(other MemoryTable) bool { return other.quoted() == t.quoted() })
+		t := memtable.Table{Schema: v[0], Name: v[1]}
+		known := slices.ContainsFunc(f.ignored, func(other memtable.Table) bool { return other.Quoted() == t.Quoted() })
 		if !known && strings.Contains(r.SQLError.Text, " event on table "+t.Schema+"."+t.Name+";") {
 			return &t, nil
 		}
@@ -137,14 +139,14 @@ func (f *memoryFilter) failedTable(ctx context.Context, r *ReplicaStatus) (*Memo
 
 // endsFilter reports whether c is a statement about an ignored table or its schema.
 func (f *memoryFilter) endsFilter(c summary.Change) bool {
-	return (!c.IsDML() || c.Uncounted) && slices.ContainsFunc(f.ignored, func(t MemoryTable) bool {
+	return (!c.IsDML() || c.Uncounted) && slices.ContainsFunc(f.ignored, func(t memtable.Table) bool {
 		return strings.EqualFold(c.Schema, t.Schema) && (c.Table == "" || strings.EqualFold(c.Table, t.Name))
 	})
 }
 
 // nextStatement returns the first transaction still to be applied that ends the filter, or the zero value.
 func (f *memoryFilter) nextStatement(ctx context.Context, executed gtid.Set) (at flavor.RelayedTransaction, err error) {
-	for _, log := range f.replayLogs() {
+	for _, log := range f.logs() {
 		var found summary.Transaction
 		preceding := 0
 		err := ScanLog(ctx, log, func(t summary.Transaction) bool {

@@ -1,4 +1,4 @@
-package mysqlctl
+package replay
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package mysqlctl
+package external
 
 import (
 	"context"
@@ -13,17 +13,12 @@ import (
 const MaxScaleSettings = "auto_failover, auto_rejoin, switchover_on_low_disk_space, enforce_simple_topology, " +
 	"enforce_writable_master, enforce_read_only_slaves, enforce_read_only_servers"
 
-// MaxScale describes a sign that MaxScale monitors the managed server, or returns "".
-func (s *Monitor) MaxScale(ctx context.Context) (string, error) {
-	return findMaxScale(ctx, s.conn.read)
-}
-
 // MaxScale describes a sign that MaxScale monitors the external server, or returns "".
-func (f *Foreign) MaxScale(ctx context.Context) (string, error) { return findMaxScale(ctx, f.read) }
+func (s *Server) MaxScale(ctx context.Context) (string, error) { return FindMaxScale(ctx, s.read) }
 
-// findMaxScale looks for the locks of a cooperative monitor. Other monitors take no lock, so it also looks
+// FindMaxScale looks for the locks of a cooperative monitor. Other monitors take no lock, so it also looks
 // for a session of an account with a name like those in MaxScale's manual.
-func findMaxScale(ctx context.Context, q flavor.Querier) (string, error) {
+func FindMaxScale(ctx context.Context, q flavor.Querier) (string, error) {
 	for _, lock := range []string{"maxscale_mariadbmonitor", "maxscale_mariadbmonitor_master"} {
 		var holder sql.NullInt64
 		if err := q.One(ctx, []any{&holder}, "SELECT IS_USED_LOCK('"+lock+"')"); err != nil {

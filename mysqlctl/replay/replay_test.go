@@ -1,6 +1,7 @@
-package mysqlctl_test
+package replay_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,7 +15,10 @@ import (
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
+	"ha/mysqlctl/replay"
 )
+
+//ha:package mysql=test mariadb=long mysql-9=release
 
 // A clone plus the later binary logs restore the rows from before a DROP TABLE, by GTID and by time,
 // also with compressed or tagged transactions. A gap in the logs and a clone that is too new are refused.
@@ -36,7 +40,7 @@ func TestReplay(t *testing.T) {
 	for i := range copies {
 		copies[i] = mysqltest.Config(t, t.TempDir())
 		p.Snapshot(ctx, copies[i].DataDir)
-		copies[i].ServerID = mysqlctl.ReplayServerID
+		copies[i].ServerID = replay.ServerID
 		copies[i].Options = append(copies[i].Options, "--skip-networking", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index")
 	}
 	insert(10)
@@ -69,16 +73,16 @@ func TestReplay(t *testing.T) {
 		t.Fatal(logs, err)
 	}
 
-	_, err = mysqlctl.New(copies[2], nil).Binlogs.PrepareReplay(ctx, have, logs[len(logs)-1:], binlog.Until{})
+	_, err = replay.New(mysqlctl.New(copies[2], nil)).Prepare(ctx, have, logs[len(logs)-1:], binlog.Until{})
 	mustBe(t, err, binlog.ErrGap)
 	for _, until := range []binlog.Until{{GTID: early}, {Time: time.Unix(1, 0)}} {
-		_, err = mysqlctl.New(copies[2], nil).Binlogs.PrepareReplay(ctx, have, logs, until)
+		_, err = replay.New(mysqlctl.New(copies[2], nil)).Prepare(ctx, have, logs, until)
 		mustBe(t, err, binlog.ErrPastTarget)
 	}
 	if mysqltest.OnMariaDB(t) {
 		refusesBrokenSequence(t, copies[2], have, logs)
 	}
-	nothing, err := mysqlctl.New(copies[2], nil).Binlogs.PrepareReplay(ctx, before, logs, binlog.Until{GTID: drop})
+	nothing, err := replay.New(mysqlctl.New(copies[2], nil)).Prepare(ctx, before, logs, binlog.Until{GTID: drop})
 	must(t, err)
 	if nothing.Files != 0 || !nothing.Reached || !nothing.Set.Equal(before) {
 		t.Errorf("where all is there: %+v", nothing)
@@ -89,7 +93,7 @@ func TestReplay(t *testing.T) {
 	text, err := os.ReadFile(logs[len(logs)-1])
 	must(t, err)
 	must(t, os.WriteFile(torn, text[:len(text)-1], 0o600))
-	part, err := mysqlctl.New(copies[2], nil).Binlogs.PrepareReplay(ctx, have, append(slices.Clone(logs[:len(logs)-1]), torn), binlog.Until{})
+	part, err := replay.New(mysqlctl.New(copies[2], nil)).Prepare(ctx, have, append(slices.Clone(logs[:len(logs)-1]), torn), binlog.Until{})
 	must(t, err)
 	if all := p.MustStatus().Executed; part.Torn != filepath.Base(torn) || part.Set.Equal(all) || !all.Contains(part.Set) {
 		t.Errorf("a log that is torn: %+v of %s", part, all)
@@ -98,7 +102,7 @@ func TestReplay(t *testing.T) {
 	for i, until := range []binlog.Until{{GTID: drop}, {Time: moment}} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			n := mysqltest.Wrap(t, copies[i])
-			r, err := n.Binlogs.PrepareReplay(ctx, have, logs, until)
+			r, err := replay.New(n.Server).Prepare(ctx, have, logs, until)
 			must(t, err)
 			wantSet(t, "to be replayed", r.Set, before)
 			wantSet(t, "unknown to the logs", before.Beyond(r.Known), gtid.Set{})
@@ -108,7 +112,7 @@ func TestReplay(t *testing.T) {
 			must(t, n.Start(ctx))
 			var left []uint64
 			wantSet(t, "the copy", n.MustStatus().Executed, have)
-			must(t, n.Binlogs.Replay(ctx, r.Set, time.Minute, func(n uint64) { left = append(left, n) }))
+			must(t, replay.New(n.Server).Apply(ctx, r.Set, time.Minute, func(n uint64) { left = append(left, n) }))
 			st := n.MustStatus()
 			wantSet(t, "replayed", st.Executed, before)
 			if rows := n.Value("SELECT COUNT(*) FROM app.t"); rows != "48" || st.Replica != nil || !st.SuperReadOnly {
@@ -130,7 +134,7 @@ func TestReplay(t *testing.T) {
 func refusesBrokenSequence(t *testing.T, c mysqlctl.Config, have gtid.Set, logs []string) {
 	prepare := func(have gtid.Set, logs ...string) error {
 		c.DataDir = t.TempDir()
-		_, err := mysqlctl.New(c, nil).Binlogs.PrepareReplay(t.Context(), have, logs, binlog.Until{})
+		_, err := replay.New(mysqlctl.New(c, nil)).Prepare(t.Context(), have, logs, binlog.Until{})
 		return err
 	}
 	errant := gtid.DomainGTID{ServerID: 88, Number: have.Latest()[0].Number + 1}
@@ -159,4 +163,30 @@ func refusesBrokenSequence(t *testing.T, c mysqlctl.Config, have gtid.Set, logs 
 	text[starts[1]+4] = byte(replication.IGNORABLE_EVENT) // the type of a GTID event is damaged
 	must(t, os.WriteFile(changed, text, 0o600))
 	mustBe(t, prepare(have, append(slices.Clone(logs[:len(logs)-1]), changed)...), binlog.ErrUnreadable)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func mustBe(t *testing.T, err, want error) {
+	t.Helper()
+	if !errors.Is(err, want) {
+		t.Fatalf("error is %v, want %v", err, want)
+	}
+}
+
+func wantSet(t *testing.T, what string, got, want gtid.Set) {
+	t.Helper()
+	if !got.Equal(want) {
+		t.Errorf("%s: %s, want %s", what, got, want)
+	}
+}
+
+func TestApplyNeedsARunningServer(t *testing.T) {
+	stopped := mysqlctl.New(mysqlctl.Config{DataDir: t.TempDir()}, nil)
+	mustBe(t, replay.New(stopped).Apply(t.Context(), gtid.MustParse("0-1-1"), 0, nil), mysqlctl.ErrNotRunning)
 }
