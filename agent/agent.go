@@ -157,7 +157,8 @@ func (a *Agent) Run(requested context.Context) error {
 // beginRun finds out whether the agent keeps crashing. The result records a clean stop, if ctx has asked for one.
 func (a *Agent) beginRun(ctx context.Context) (end func()) {
 	var err error
-	if a.run, err = unattended.Begin(a.cfg.RuntimeDir, a.env.ID, cmp.Or[lease.Clock](a.sys.clock, lease.SystemClock{})); err != nil {
+	a.run, err = unattended.Begin(a.cfg.RuntimeDir, a.env.ID, cmp.Or[lease.Clock](a.sys.clock, lease.SystemClock{}))
+	if err != nil {
 		a.env.Log.Warn("cannot record the agent's start, so repeated crashes would go unnoticed", "err", err)
 	}
 	a.env.KeepsCrashing = a.run.KeepsCrashing
@@ -173,7 +174,8 @@ func (a *Agent) beginRun(ctx context.Context) (end func()) {
 
 // listen opens the agent's port, and creates the HTTP clients that call other agents.
 func (a *Agent) listen(ctx context.Context) (server *wire.Server, err error) {
-	if a.identity, err = wire.NewIdentity(wire.DeriveKeys(a.cfg.Secret), string(a.env.ID)); err != nil {
+	a.identity, err = wire.NewIdentity(wire.DeriveKeys(a.cfg.Secret), string(a.env.ID))
+	if err != nil {
 		return nil, coded.Failed("certificate: %w", err)
 	}
 	a.conn.Resolver = net.DefaultResolver

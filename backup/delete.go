@@ -46,7 +46,8 @@ func Delete(ctx context.Context, store Store, keep int, cluster string) ([]Delet
 		case b.State == xtra.BackupPartial && (isDir && !xtra.DirLocked(b.Where) || !isDir && time.Since(b.At) > AbandonedAfter):
 			why[b.Name] = "it was never finished"
 		case b.State == xtra.BackupWhole:
-			if whole++; whole > max(keep, 1) {
+			whole++
+			if whole > max(keep, 1) {
 				why[b.Name] = "it is older than the backups that --keep retains"
 			}
 		}

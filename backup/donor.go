@@ -251,7 +251,8 @@ func (d *Donor) take(ctx context.Context, s *xtra.Sender, req api.BackupRequest)
 	if err := s.Note(stream.NoteProgress, api.BackupProgress{Phase: "send", Total: int64(total)}); err != nil {
 		return m, err
 	}
-	if m.Tree, err = s.Files(ctx, d.data()); err != nil {
+	m.Tree, err = s.Files(ctx, d.data())
+	if err != nil {
 		return m, fmt.Errorf("send the backup: %w", err)
 	}
 	m.Bytes, m.Ended = m.Total(), time.Now().UTC()
@@ -293,7 +294,8 @@ func (d *Donor) makeCopy(ctx context.Context, s *xtra.Sender, req api.BackupRequ
 		return coded.Failed("the copy may belong to either of two histories, because the cluster's current one %s", now.Origin()).WithHint("take the backup again")
 	}
 	before.Server = d.behaviour(ctx, m)
-	if m.ClusterRecord, err = json.Marshal(before); err != nil {
+	m.ClusterRecord, err = json.Marshal(before)
+	if err != nil {
 		return err
 	}
 	return runPhase(ctx, s, "prepare", func(ctx context.Context, _ func(done, total int64)) error { return d.prepare(ctx, m) })
@@ -378,7 +380,8 @@ func (d *Donor) prepare(ctx context.Context, m *xtra.Manifest) error {
 		return err
 	}
 	server := d.temporaryServer(d.data(), ring.Options...)
-	if m.ServerUUID, err = mysqlctl.New(d.Server, nil).Files.ServerUUIDOnDisk(); err != nil {
+	m.ServerUUID, err = mysqlctl.New(d.Server, nil).Files.ServerUUIDOnDisk()
+	if err != nil {
 		return err
 	}
 	if err := d.open(ctx, server, m); err != nil {

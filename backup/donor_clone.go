@@ -33,7 +33,8 @@ func (d *Donor) copyByTool(ctx context.Context, server flavor.Info, progress fun
 	at := mysqlctl.CloneProgress{Estimate: d.place().DataSize()}
 	source := engine.Source{Server: d.Server, Role: d.Role, Errant: d.Errant, Confirm: d.Confirm, Log: d.Log}
 	return source.Copy(ctx, e, d.data(), func(done int64, busy bool) {
-		if at.Done = done; busy {
+		at.Done = done
+		if busy {
 			at.Work++ // only a change of the value matters
 		}
 		progress(at)

@@ -57,7 +57,8 @@ func (r *Restore) dryRun(ctx context.Context) (p Plan, err error) {
 		return p, err
 	}
 	p = Plan{Backup: out.Where, History: out.History, Short: out.LogDamage, Unlogged: out.Unlogged, Taken: out.Moment, Bytes: out.Bytes, ReadBytes: out.Bytes, Logs: r.archivesUsed(), Space: need, Dir: existingParent(r.dir())}
-	if p.LogFiles, p.LogBytes, err = r.logsNeeded(ctx); err != nil {
+	p.LogFiles, p.LogBytes, err = r.logsNeeded(ctx)
+	if err != nil {
 		return p, err
 	}
 	_, chain, err := r.source().open(ctx)

@@ -81,7 +81,8 @@ func (r *Restore) checkKeys(ctx context.Context, cloner *mysqlctl.Cloner, m *Res
 	if err != nil {
 		return coded.Failed("list the keys of the keyring: %w", err)
 	}
-	if m.MissingKeys = without(m.Keys, have); len(m.MissingKeys) > 0 && r.Opened == nil {
+	m.MissingKeys = without(m.Keys, have)
+	if len(m.MissingKeys) > 0 && r.Opened == nil {
 		return missingKeys(m, m.MissingKeys)
 	}
 	return nil

@@ -92,7 +92,8 @@ type transfer struct {
 
 func (t *transfer) resume(ctx context.Context, name string) (m xtra.Manifest, err error) {
 	t.Snapshot.client = t.Client
-	if t.draft, err = reopenDraft(t.To, name); err != nil {
+	t.draft, err = reopenDraft(t.To, name)
+	if err != nil {
 		return m, err
 	}
 	defer t.draft.close()

@@ -43,7 +43,8 @@ func Inherit(dir string, c *raftfsm.Command) error {
 		return coded.Failed("%w", err)
 	}
 	o.History.ID, o.History.Cluster, o.History.Began = history.First(c.Cluster).ID, c.Cluster, time.UnixMilli(c.At).UTC()
-	if c.Histories, c.Records = o.Parent.With(o.History), o.Records; o.Policy != nil {
+	c.Histories, c.Records = o.Parent.With(o.History), o.Records
+	if o.Policy != nil {
 		c.Policy = o.Policy
 	}
 	return nil
@@ -64,7 +65,8 @@ func (r *Restore) writeOrigin(ctx context.Context, m *Restored) (err error) {
 		policy := record.Policy.ForNewHosts()
 		o.Policy = &policy
 	}
-	if m.Replaces = r.replaces; r.Replace != nil {
+	m.Replaces = r.replaces
+	if r.Replace != nil {
 		o.Records, err = r.Replace(record, r.catalog.stores[m.Where], m.Manifest)
 	} else {
 		o.Records, err = record.travellingOptions()

@@ -62,7 +62,8 @@ func (r *Restore) prepare(ctx context.Context, replayer *replay.Replayer, m *Res
 	if err != nil {
 		return false, r.explainReplay(stage, err)
 	}
-	if m.Set, m.Reached, m.Torn = found.Set, found.Reached, found.Torn; found.Files > 0 {
+	m.Set, m.Reached, m.Torn = found.Set, found.Reached, found.Torn
+	if found.Files > 0 {
 		m.Moment = found.Last.UTC()
 	}
 	if stage == 0 {
@@ -124,7 +125,8 @@ func tooLate(err error) error {
 
 // checkMemory refuses a replay that needs the rows of MEMORY tables to get durable tables right.
 func (r *Restore) checkMemory(ctx context.Context, replayer *replay.Replayer, m *Restored) (err error) {
-	if m.MemoryLosses, err = replayer.MemoryLosses(ctx, m.Executed, m.Set); err != nil {
+	m.MemoryLosses, err = replayer.MemoryLosses(ctx, m.Executed, m.Set)
+	if err != nil {
 		return coded.Failed("check the binary logs for MEMORY tables: %w", err)
 	}
 	if len(m.MemoryLosses) == 0 || r.Fallback {

@@ -24,8 +24,8 @@ import (
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor/detect"
 	"ha/mysqlctl/gtid"
-	"ha/mysqlctl/replay"
 	"ha/mysqlctl/osuser"
+	"ha/mysqlctl/replay"
 	"ha/mysqlctl/temporary"
 	"ha/raftfsm"
 	"ha/xtra"
@@ -351,7 +351,8 @@ func (r *Restore) open(ctx context.Context, m *Restored, progress func(Progress)
 		return unusable(r.chosen.Backup.Where, err)
 	}
 	m.Moved = moved
-	if m.Keys, err = datadir.MasterKeys(r.data()); err != nil { // the manifests of older releases do not list the encryption keys
+	m.Keys, err = datadir.MasterKeys(r.data())
+	if err != nil { // the manifests of older releases do not list the encryption keys
 		return coded.Failed("check the restored files for encryption: %w", err)
 	}
 	server, err := r.temporaryServer(ctx, m)

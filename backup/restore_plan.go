@@ -33,7 +33,8 @@ func (r *Restore) replays() bool {
 
 // read lists the locations, and the backup and the logs that were named.
 func (r *Restore) read(ctx context.Context) (*Catalog, error) {
-	if r.From.Keys = r.Identities; r.From.Indexer == nil {
+	r.From.Keys = r.Identities
+	if r.From.Indexer == nil {
 		r.From.Indexer = new(archive.Indexer)
 	}
 	from := r.From
@@ -52,7 +53,8 @@ func (r *Restore) read(ctx context.Context) (*Catalog, error) {
 	if r.Logs != "" && !isURL(r.Logs) {
 		from.ArchiveDir, from.Stores = r.Logs, []Store{Dir(r.Logs)}
 	}
-	if from.readArchives(ctx, c); isURL(r.Logs) {
+	from.readArchives(ctx, c)
+	if isURL(r.Logs) {
 		c.Archives = slices.DeleteFunc(c.Archives, func(x archive.Index) bool { return x.Where != r.Logs })
 	}
 	switch {
@@ -101,7 +103,8 @@ func (r *Restore) choose(ctx context.Context) (err error) {
 		return r.askPlanner(ctx, req)
 	}
 	for deadline, first := time.Now().Add(r.Await), true; ; first = false {
-		if r.catalog, err = r.read(ctx); err != nil {
+		r.catalog, err = r.read(ctx)
+		if err != nil {
 			return err
 		}
 		if err = r.askPlanner(ctx, req); coded.Word(err) != coded.CodeNotReached || !time.Now().Before(deadline) {
@@ -131,7 +134,8 @@ func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error
 	p := &r.chosen
 	out = Restored{Where: p.Backup.Where, History: p.Line.Current().ID, Moment: p.Backup.Copied, LogDamage: p.Short, Unlogged: p.Unlogged}
 	var chain pack.Chain
-	if out.Manifest, chain, err = r.source().open(ctx); err != nil {
+	out.Manifest, chain, err = r.source().open(ctx)
+	if err != nil {
 		return out, 0, unusable(out.Where, err)
 	}
 	if err := cmp.Or(chain.CheckKeys(r.Identities), r.checkProduct(ctx, out.Manifest)); err != nil {

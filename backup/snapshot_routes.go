@@ -64,7 +64,8 @@ func readRequest(w http.ResponseWriter, r *http.Request, req any) error {
 
 // snapshotFor returns the snapshot that a request names.
 func (d *Donor) snapshotFor(w http.ResponseWriter, r *http.Request) (s *snapshot, ref api.SnapshotRef, err error) {
-	if ref.ID = r.URL.Query().Get("id"); ref.ID == "" {
+	ref.ID = r.URL.Query().Get("id")
+	if ref.ID == "" {
 		if err := readRequest(w, r, &ref); err != nil {
 			return nil, ref, err
 		}

@@ -103,7 +103,8 @@ type Verified struct {
 // Verify reads the whole backup and its bases. If they are damaged, the error names the first damaged file.
 func (s Source) Verify(ctx context.Context, progress func(Progress)) (v Verified, err error) {
 	var chain pack.Chain
-	if v.Manifest, chain, err = s.open(ctx); err != nil {
+	v.Manifest, chain, err = s.open(ctx)
+	if err != nil {
 		return v, err
 	}
 	at := Progress{Phase: "verify", Total: v.Bytes}

@@ -53,7 +53,8 @@ func configureBackups(c *cli.Context) error {
 		}
 		return printResult(c, reply, renderBackupSettings(reply))
 	}
-	if ask.Credentials, err = storeCredentials(credentialsFile, ask.Values["s3"] != "" && len(section.Sealed) == 0); err != nil {
+	ask.Credentials, err = storeCredentials(credentialsFile, ask.Values["s3"] != "" && len(section.Sealed) == 0)
+	if err != nil {
 		return err
 	}
 	streams, err := running.Stream()
@@ -103,7 +104,8 @@ func backupChange(c *cli.Context) (ask api.SetBackupSettings, credentialsFile *s
 		if cfg.Backup.Place() == "" {
 			return ask, nil, coded.Usage("ha backup config: this host's configuration has neither backup.s3 nor backup.to").WithHint("Run --adopt on the host that takes the backups.")
 		}
-		if ask.Values = cfg.SharedBackup(); cfg.Backup.CredentialsFile != "" {
+		ask.Values = cfg.SharedBackup()
+		if cfg.Backup.CredentialsFile != "" {
 			credentialsFile = &cfg.Backup.CredentialsFile
 		}
 	}

@@ -32,7 +32,8 @@ type runningCluster struct {
 }
 
 func findRunning(c *cli.Context) (r runningCluster, err error) {
-	if r.Cluster, err = findCluster(c); err != nil {
+	r.Cluster, err = findCluster(c)
+	if err != nil {
 		return r, err
 	}
 	client, err := r.Client()
@@ -43,7 +44,8 @@ func findRunning(c *cli.Context) (r runningCluster, err error) {
 	ctx, cancel := context.WithTimeout(c.Context, cmp.Or(c.Duration("timeout"), locate.DefaultTimeout))
 	defer cancel()
 	var self api.Self
-	if r.addr, err = client.Get(ctx, api.PathSelf, &self); err == nil && self.State.Cluster == "" {
+	r.addr, err = client.Get(ctx, api.PathSelf, &self)
+	if err == nil && self.State.Cluster == "" {
 		err = coded.Busy("the agent at %s has not joined a cluster yet", r.addr).WithHint("`ha status` shows what it waits for")
 	}
 	if err != nil {
@@ -80,7 +82,8 @@ type backupSetup struct {
 func findBackups(c *cli.Context, cfg *config.Config) *backupSetup {
 	b := &backupSetup{host: cfg}
 	running, err := findRunning(c)
-	if b.unknown = err; err != nil {
+	b.unknown = err
+	if err != nil {
 		return b
 	}
 	b.state = running.state
@@ -116,7 +119,8 @@ func (b *backupSetup) open(where string) (backup.Store, error) {
 		cfg, credentials = *b.shared, b.credentials
 	}
 	cfg.Backup.To, cfg.Backup.S3 = "", place
-	if cfg.SetDefaults(); cfg.Backup.S3 == "" {
+	cfg.SetDefaults()
+	if cfg.Backup.S3 == "" {
 		return nil, coded.Usage("%s names no bucket", where).WithHint("Use s3://BUCKET/PREFIX.")
 	}
 	stores, err := s3.Stores(&cfg.Backup, credentials)
@@ -137,7 +141,8 @@ func (b *backupSetup) locations(only string) (l backup.Locations, err error) {
 		l.Stores = []backup.Store{store}
 		return l, err
 	}
-	if l.Stores, err = s3.Stores(b.own(), nil); err != nil || b.shared == nil {
+	l.Stores, err = s3.Stores(b.own(), nil)
+	if err != nil || b.shared == nil {
 		return l, err
 	}
 	shared, err := s3.Stores(&b.shared.Backup, b.credentials)

@@ -30,7 +30,8 @@ func backupJob(c *cli.Context) (job backup.Job, err error) {
 		return job, err
 	}
 	setup := findBackups(c, new(cfg))
-	if cfg.Backup = *setup.own(); setup.shared != nil && !c.IsSet("to") {
+	cfg.Backup = *setup.own()
+	if setup.shared != nil && !c.IsSet("to") {
 		cfg.Backup = setup.shared.Backup
 	}
 	to := cmp.Or(c.String("to"), cfg.Backup.To, cfg.Backup.Place())
@@ -48,12 +49,14 @@ func backupJob(c *cli.Context) (job backup.Job, err error) {
 		return job, coded.Usage("invalid recipient: %w", err).WithHint("`ha backup keygen FILE` creates a key pair and prints the public key.")
 	}
 	job.Request = api.SnapshotRequest{BackupRequest: api.BackupRequest{WithoutRows: c.Bool("without-rows")}, Recipients: recipients}
-	if job.Request.Throttle, err = throttle(c, 1); err != nil {
+	job.Request.Throttle, err = throttle(c, 1)
+	if err != nil {
 		return job, err
 	}
 	job.Incremental = c.Bool("incremental")
 	job.Packed = c.Bool("compress") || job.Incremental || len(recipients) > 0 || cfg.Backup.Packed()
-	if job.To, err = setup.open(to); err != nil || c.IsSet("to") {
+	job.To, err = setup.open(to)
+	if err != nil || c.IsSet("to") {
 		return job, err
 	}
 	if setup.shared != nil {
@@ -87,7 +90,8 @@ func takeBackup(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if job.Client, err = cluster.Stream(); err != nil {
+	job.Client, err = cluster.Stream()
+	if err != nil {
 		return err
 	}
 	defer job.Client.CloseIdleConnections()

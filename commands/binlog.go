@@ -71,7 +71,8 @@ func searchBinlogs(c *cli.Context) error {
 	} else {
 		result, err = searchArchives(c, logs, f, searchMeter(prog))
 	}
-	if prog.done(); err != nil {
+	prog.done()
+	if err != nil {
 		for _, w := range warnings {
 			prog.line("warning: " + w)
 		}
@@ -93,13 +94,15 @@ func searchFilter(c *cli.Context, now time.Time) (f *search.Filter, err error) {
 	q := search.Query{Tables: c.StringSlice("table"), Kinds: c.StringSlice("kind"), MinRows: int64(c.Int("min-rows")), Limit: c.Int("limit"), All: c.Bool("all")}
 	for i, at := range []*time.Time{&q.Since, &q.Until} {
 		if flag := []string{"since", "until"}[i]; c.IsSet(flag) {
-			if *at, err = sinceTime(c.String(flag), now); err != nil {
+			*at, err = sinceTime(c.String(flag), now)
+			if err != nil {
 				return nil, coded.Usage("--%s: %q is neither a duration nor a time", flag, c.String(flag)).WithHint(`Use 2h, 3d, 14:30 or "2026-01-31 14:30".`)
 			}
 		}
 	}
 	if text := c.String("min-size"); text != "" {
-		if q.MinBytes, err = size.Parse(text); err != nil {
+		q.MinBytes, err = size.Parse(text)
+		if err != nil {
 			return nil, coded.Usage("--min-size: %q is not a size", text).WithHint("Use something like 500kB or 10MB.")
 		}
 	}

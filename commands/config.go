@@ -90,7 +90,8 @@ func showConfig(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		if doc.Shared, err = rpc.Call[api.SharedSettings](ctx, client.HTTP, addr, api.PathSettings, nil); err != nil && !errors.Is(err, rpc.ErrNotFound) {
+		doc.Shared, err = rpc.Call[api.SharedSettings](ctx, client.HTTP, addr, api.PathSettings, nil)
+		if err != nil && !errors.Is(err, rpc.ErrNotFound) {
 			return err
 		}
 		return printResult(c, doc, renderConfig(doc.Policy, cleaned(doc.Shared)))
@@ -109,7 +110,8 @@ func showNodeConfig(ctx context.Context, c *cli.Context, client *api.Client) err
 	if _, err := own.Get(ctx, api.PathStarted, &doc.Started); err != nil {
 		return err
 	}
-	if doc.Settings, err = rpc.Call[api.HostSettings](ctx, own.HTTP, n.Address, api.PathHostSettings, 0); err != nil && !errors.Is(err, rpc.ErrNotFound) {
+	doc.Settings, err = rpc.Call[api.HostSettings](ctx, own.HTTP, n.Address, api.PathHostSettings, 0)
+	if err != nil && !errors.Is(err, rpc.ErrNotFound) {
 		return err
 	}
 	doc.Settings.Node = n.Name

@@ -47,7 +47,8 @@ func setConfig(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, doc.Policy, err = coordinator.PlanPolicy(&running.state, policy); err != nil {
+	_, doc.Policy, err = coordinator.PlanPolicy(&running.state, policy)
+	if err != nil {
 		return err
 	}
 	var reply api.SharedSettings

@@ -90,7 +90,8 @@ func cutOver(c *cli.Context) error {
 		return coded.Usage("--wait: %s is not a positive duration", ask.Timeout).WithHint("Give the longest time that writes may be blocked, such as 5s.")
 	}
 	var err error
-	if ask.User, ask.Password, err = sourceAccount(c); err != nil {
+	ask.User, ask.Password, err = sourceAccount(c)
+	if err != nil {
 		return err
 	}
 	return withClient(c, func(ctx context.Context, client *api.Client) error {

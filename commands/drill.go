@@ -96,7 +96,8 @@ func runDrill(c *cli.Context) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
 	if login != nil {
-		if d.writer, err = writer.Begin(ctx, *login, serversOf(st)); err != nil {
+		d.writer, err = writer.Begin(ctx, *login, serversOf(st))
+		if err != nil {
 			return err
 		}
 	}

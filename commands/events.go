@@ -54,7 +54,8 @@ type wantedEvents struct {
 }
 
 func eventsWanted(c *cli.Context) (w wantedEvents, err error) {
-	if w.n = c.Int("number"); w.n < 1 {
+	w.n = c.Int("number")
+	if w.n < 1 {
 		return w, coded.Usage("--number: %d is not a positive number", w.n).WithHint("Use 1 or more; the agents keep the last 300 events.")
 	}
 	if text := c.String("since"); text != "" {

@@ -80,7 +80,8 @@ func rebuild(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if ask.Node, err = targetNode(c, client); err != nil {
+	ask.Node, err = targetNode(c, client)
+	if err != nil {
 		return err
 	}
 	// Do a dry run first, and send the index of the latest event, which it returns, with the real request.
@@ -116,7 +117,8 @@ func rebuildAsk(c *cli.Context) (api.AskRebuild, error) {
 	}
 	var err error
 	if name := c.String("engine"); name != "" {
-		if ask.Engine, err = api.Engine(name); err != nil {
+		ask.Engine, err = api.Engine(name)
+		if err != nil {
 			return ask, err
 		}
 	}
@@ -250,7 +252,8 @@ func rebuildStatus(c *cli.Context) error {
 			if c.Bool("follow") && found && !st.Done {
 				return watchRebuild(c, client, st.Name, rebuildWatch{node: string(st.Node), request: st.Request, known: all.LastSeen, successors: true})
 			}
-			if all.Rebuilds = []api.RebuildStatus{}; found {
+			all.Rebuilds = []api.RebuildStatus{}
+			if found {
 				all.Rebuilds = append(all.Rebuilds, st)
 			}
 		}
@@ -270,7 +273,8 @@ func rebuildCancel(c *cli.Context) error {
 		return err
 	}
 	ask := api.AskRebuild{By: operatorName()}
-	if ask.Node, err = targetNode(c, client); err != nil {
+	ask.Node, err = targetNode(c, client)
+	if err != nil {
 		return err
 	}
 	b, err := postRebuild(c, client, api.PathRebuildCancel, ask, false)

@@ -38,10 +38,12 @@ const handoverDelay = 20 * time.Second
 // opened next to this host's cluster, instead of becoming a node's data.
 func restoreRequest(c *cli.Context, cfg *config.Config, where string, beside bool) (r backup.Restore, err error) {
 	r = backup.Restore{Logs: c.String("binlogs"), History: c.String("history"), Fallback: c.Bool("fallback"), Log: slog.New(slog.DiscardHandler)}
-	if r.Throttle, err = throttle(c, 1); err != nil {
+	r.Throttle, err = throttle(c, 1)
+	if err != nil {
 		return r, err
 	}
-	if r.Until, err = backup.ParseUntil(c.String("until")); err != nil {
+	r.Until, err = backup.ParseUntil(c.String("until"))
+	if err != nil {
 		return r, err
 	}
 	cfg.Backup.IdentityFile = cmp.Or(c.String("identity"), cfg.Backup.IdentityFile)
@@ -60,7 +62,8 @@ func restoreRequest(c *cli.Context, cfg *config.Config, where string, beside boo
 	if needsStore := r.Backup == "" || store != "" || c.IsSet("until") || r.Logs != ""; cfg.OnlyJoins() && !beside || needsStore && (forCluster || where == "" && cfg.Backup.Place() == "") {
 		setup = findBackups(c, cfg)
 	}
-	if r.From, err = setup.locations(store); err != nil {
+	r.From, err = setup.locations(store)
+	if err != nil {
 		return r, err
 	}
 	if store != "" && beside && setup.shared != nil { // the logs of a former store continue in the current one

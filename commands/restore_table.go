@@ -62,11 +62,13 @@ func planTables(c *cli.Context, until backup.Until, prog *progress) (*tables.Job
 		return nil, err
 	}
 	job := &tables.Job{Items: items, Progress: tableMeter(prog)}
-	if job.Rate, err = throttle(c, leastLoadRate); err != nil {
+	job.Rate, err = throttle(c, leastLoadRate)
+	if err != nil {
 		return nil, err
 	}
 	job.Rate = cmp.Or(job.Rate, tables.DefaultRate)
-	if job.Cluster, err = tableCluster(c); err != nil {
+	job.Cluster, err = tableCluster(c)
+	if err != nil {
 		return nil, err
 	}
 	if err := job.Check(c.Context); err != nil {
@@ -120,7 +122,8 @@ func tableCluster(c *cli.Context) (a tables.Agents, err error) {
 	if err != nil {
 		return a, err
 	}
-	if a.Client, err = cluster.Client(); err != nil {
+	a.Client, err = cluster.Client()
+	if err != nil {
 		return a, err
 	}
 	a.Streams, err = cluster.Stream()

@@ -85,12 +85,14 @@ func routerOptions(c *cli.Context) (router.Options, error) {
 		if !c.IsSet(flag) {
 			continue
 		}
-		if *field = c.Int(flag); *field < 1 {
+		*field = c.Int(flag)
+		if *field < 1 {
 			return o, coded.Usage("--%s: %d is not positive", flag, *field).WithHint("Use 1 or more, or omit the flag.")
 		}
 	}
 	var err error
-	if o.MaxPacket, err = size.Parse(c.String("max-packet")); err != nil {
+	o.MaxPacket, err = size.Parse(c.String("max-packet"))
+	if err != nil {
 		return o, coded.Usage("--max-packet: %w", err)
 	}
 	return o, nil

@@ -60,7 +60,8 @@ func runSetup(c *cli.Context) (err error) {
 	if c.IsSet("join") && len(r.Join) == 0 {
 		return coded.Usage("ha setup: --join is empty").WithHint("Give the address of a host of the cluster.")
 	}
-	if r.Restore, err = setupRestore(c, prog); err != nil {
+	r.Restore, err = setupRestore(c, prog)
+	if err != nil {
 		return err
 	}
 	if os.Geteuid() != 0 {

@@ -51,7 +51,8 @@ func verifyData(c *cli.Context) error {
 	}
 	ask := api.AskVerify{Nodes: c.StringSlice("node"), Tables: c.StringSlice("table")}
 	var err error
-	if ask.Share, err = shareOf(c.String("throttle")); err != nil {
+	ask.Share, err = shareOf(c.String("throttle"))
+	if err != nil {
 		return err
 	}
 	for _, p := range ask.Tables {
@@ -66,7 +67,8 @@ func verifyData(c *cli.Context) error {
 	name, primary := st.Primary, ""
 	if st.Follows != nil {
 		name, ask.Outside = st.Follows.Receiver, true
-		if ask.User, ask.Password, err = sourceAccount(c); err != nil {
+		ask.User, ask.Password, err = sourceAccount(c)
+		if err != nil {
 			return err
 		}
 	}

@@ -69,7 +69,8 @@ func (c *Config) WithSharedBackup(values map[string]string) (*Config, error) {
 			return nil, err
 		}
 	}
-	switch b.S3 = strings.TrimPrefix(b.S3, "s3://"); {
+	b.S3 = strings.TrimPrefix(b.S3, "s3://")
+	switch {
 	case b.S3 != "" && b.To != "":
 		return nil, coded.Usage("the cluster's backups have one store, but both s3 and to are set").WithHint("Clear one of them with to= or s3=.")
 	case strings.Contains(b.Endpoint, "@"):
@@ -77,7 +78,8 @@ func (c *Config) WithSharedBackup(values map[string]string) (*Config, error) {
 	case b.To != "" && !filepath.IsAbs(b.To):
 		return nil, coded.Usage("to: %q is not an absolute path", b.To).WithHint("Name a directory that all hosts share, or a bucket with s3=BUCKET/PREFIX.")
 	}
-	if b.setDefaults(); b.S3 != "" && b.Endpoint == c.Backup.Endpoint {
+	b.setDefaults()
+	if b.S3 != "" && b.Endpoint == c.Backup.Endpoint {
 		b.CredentialsFile = c.Backup.CredentialsFile
 	}
 	var f problems
@@ -96,7 +98,8 @@ func (c *Config) setShared(key, value string) (err error) {
 		b.WithoutRows, err = strconv.ParseBool(value)
 	case "interval":
 		want = "a duration of at least 1s"
-		if c.Archive.Interval, err = time.ParseDuration(value); c.Archive.Interval < minArchiveInterval {
+		c.Archive.Interval, err = time.ParseDuration(value)
+		if c.Archive.Interval < minArchiveInterval {
 			err = cmp.Or(err, strconv.ErrRange)
 		}
 	default:

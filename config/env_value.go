@@ -46,7 +46,8 @@ func setFromText(field reflect.Value, text string) error {
 		}
 	case *Hook:
 		expected = `a shell command, or a list such as ["program", "argument"]`
-		if *p, err = decodeValue[Hook](text); !strings.HasPrefix(text, "[") || err != nil && strings.HasPrefix(text, "[ ") { // "[ " is also the shell's test
+		*p, err = decodeValue[Hook](text)
+		if !strings.HasPrefix(text, "[") || err != nil && strings.HasPrefix(text, "[ ") { // "[ " is also the shell's test
 			err = p.UnmarshalTOML(text)
 		}
 	default:

@@ -54,7 +54,8 @@ func (g *Gossip) advertise(at netip.AddrPort) (err error) {
 	mc.Keyring, mc.Transport = g.keys, s
 	d := delegate{g, s}
 	mc.Delegate, mc.Events, mc.Conflict = d, d, d
-	if s.list, err = memberlist.Create(mc); err != nil {
+	s.list, err = memberlist.Create(mc)
+	if err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
 	g.session.Store(s)

@@ -58,7 +58,8 @@ func (s *Scene) Check(ctx context.Context, bound time.Duration) (Verdict, error)
 	if end, serr := s.Status(ctx); err == nil && serr == nil { // else it may be out of date
 		epochs = int(max(st.Epoch, end.Epoch) - s.epoch)
 	}
-	if v.Rows, err = load.Check(ctx, s.servers, s.past, epochs, 30*time.Second); err != nil {
+	v.Rows, err = load.Check(ctx, s.servers, s.past, epochs, 30*time.Second)
+	if err != nil {
 		errs = append(errs, fmt.Errorf("(i) %w", err))
 	} else if !v.Rows.OK() {
 		errs = append(errs, fmt.Errorf("(i)-(iii) rows were lost, or two servers acknowledged: %s", v.Rows))

@@ -121,7 +121,8 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 
 func (l *Lab) up(ctx context.Context, o Options) (err error) {
 	l.byMysqld = o.ByMysqld
-	if l.Flavor, err = sandbox.FlavorOf(ctx, o.Mysqld); err != nil {
+	l.Flavor, err = sandbox.FlavorOf(ctx, o.Mysqld)
+	if err != nil {
 		return err
 	}
 	o.Progress("building ha")
@@ -135,7 +136,8 @@ func (l *Lab) up(ctx context.Context, o Options) (err error) {
 	if err := stage.Build(ctx, l.Dir+"/", programs...); err != nil {
 		return err
 	}
-	if l.net, err = hosts.NewNetwork(); err != nil {
+	l.net, err = hosts.NewNetwork()
+	if err != nil {
 		return err
 	}
 	if o.Names {
@@ -158,7 +160,8 @@ func (l *Lab) up(ctx context.Context, o Options) (err error) {
 		l.Clients = append(l.Clients, &Client{machine})
 	}
 	l.register()
-	if l.api, err = l.agents(l.Clients[len(l.Clients)-1]); err != nil {
+	l.api, err = l.agents(l.Clients[len(l.Clients)-1])
+	if err != nil {
 		return err
 	}
 	o.Progress("switching hosts on")
@@ -236,7 +239,8 @@ func (l *Lab) addHost(ctx context.Context, o Options, i int) (err error) {
 	template.Lock()
 	defer template.Unlock()
 	if template.image == nil {
-		if template.image, err = newMySQLImage(ctx, o.Mysqld, l.Dir); err != nil {
+		template.image, err = newMySQLImage(ctx, o.Mysqld, l.Dir)
+		if err != nil {
 			return err
 		}
 	}

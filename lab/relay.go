@@ -63,7 +63,8 @@ func (r *relay) open(name string) (err error) {
 		return err
 	}
 	r.links = append(r.links, "box-"+name)
-	if r.near, err = r.tap("near-"+name, "box-"+name); err != nil {
+	r.near, err = r.tap("near-"+name, "box-"+name)
+	if err != nil {
 		return err
 	}
 	r.far, err = r.tap("far-"+name, hosts.MainBridge)

@@ -67,7 +67,8 @@ func (s *Scene) Resume(ctx context.Context) error {
 		writers = append(writers, load.Server{Name: ViaVIP(c.Name), DSN: s.DSN(c.Name, VIP, time.Second)})
 	}
 	var err error
-	if s.Load, err = load.Start(ctx, writers, pace); err != nil {
+	s.Load, err = load.Start(ctx, writers, pace)
+	if err != nil {
 		return err
 	}
 	s.status = truth.Start(watched{s.Lab})

@@ -70,7 +70,8 @@ func (s *Accounts) ensureUser(ctx context.Context, user, password string, ours b
 	}
 	o := flavor.AccountOptions{Create: !exists, Unlimited: ours}
 	if ours {
-		if o.RequireTLS, err = fl.HasTLS(ctx, s.conn.read); err != nil {
+		o.RequireTLS, err = fl.HasTLS(ctx, s.conn.read)
+		if err != nil {
 			return false, err
 		}
 	}

@@ -133,7 +133,8 @@ func (s *Binlogs) dumpNoOps(ctx context.Context, set gtid.Set) (noOps gtid.Set, 
 			}
 		}
 		begun = nil
-		if unseen--; unseen == 0 {
+		unseen--
+		if unseen == 0 {
 			return errAllSeen
 		}
 		return nil

@@ -58,7 +58,8 @@ func (c *transactionCopier) copy(p binlog.Piece) error {
 	case err != nil || !ours:
 		return err
 	case sent.Idle:
-		if c.idle++; c.idle > maxIdleBeats {
+		c.idle++
+		if c.idle > maxIdleBeats {
 			return fmt.Errorf("%d executed transactions are not in the binary logs", c.unseen)
 		}
 		return nil
@@ -74,7 +75,8 @@ func (c *transactionCopier) copy(p binlog.Piece) error {
 	if _, err := c.w.Write(sent.Raw); err != nil {
 		return err
 	}
-	if c.inside = !sent.Ends; sent.Ends && c.unseen == 0 {
+	c.inside = !sent.Ends
+	if sent.Ends && c.unseen == 0 {
 		return errAllSeen
 	}
 	return nil
@@ -85,7 +87,8 @@ func (c *transactionCopier) begin(b *binlog.TxHeader) {
 	c.unseen--
 	if g, ok := b.Domain(); ok {
 		c.last = slices.DeleteFunc(c.last, func(l gtid.DomainGTID) bool { return l == g })
-		if c.unseen = max(c.unseen, 1); len(c.last) == 0 {
+		c.unseen = max(c.unseen, 1)
+		if len(c.last) == 0 {
 			c.unseen = 0
 		}
 	}

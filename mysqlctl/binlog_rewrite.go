@@ -127,10 +127,12 @@ func (s *Files) planRewrite(ctx context.Context, errant func(gtid.DomainGTID) bo
 		return plan, err
 	}
 	plan = logRewrite{Files: files, Kept: tail.Kept(), Highest: fmt.Sprintf("%s.%06d", strings.TrimSuffix(newest, suffix), number+1)}
-	if plan.Data, err = s.dataMark(); err != nil {
+	plan.Data, err = s.dataMark()
+	if err != nil {
 		return plan, err
 	}
-	if plan.Spelled, err = s.spelledDir(); err != nil {
+	plan.Spelled, err = s.spelledDir()
+	if err != nil {
 		return plan, err
 	}
 	removeKeptLinks(dir)

@@ -66,7 +66,8 @@ func (s *Files) chooseSettings(userOpts option.Set) (ownSettings, error) {
 	wanted := s.wanted(userOpts)
 	wanted.ID = newSettingsID()
 	var err error
-	if wanted.Data, err = s.dataMark(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	wanted.Data, err = s.dataMark()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return ownSettings{}, err
 	}
 	now, known, err := readSettings(s.cfg.DataDir)
@@ -343,7 +344,8 @@ func (s *Files) PassLogLocations(to string) error {
 	w := *now
 	other := New(Config{DataDir: to}, s.log)
 	var err error
-	if w.Data, err = other.Files.dataMark(); err != nil {
+	w.Data, err = other.Files.dataMark()
+	if err != nil {
 		return err
 	}
 	w.ID, w.Binary.Take, w.Relay.Take = newSettingsID(), beginsLog, beginsLog

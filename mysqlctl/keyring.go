@@ -107,7 +107,8 @@ func (k *Keyring) copyPlugin(options option.Set, dir string) error {
 // with symbolic links to the real plugins.
 func (k *Keyring) copyComponents(ctx context.Context, options option.Set, dir string) (err error) {
 	for name, text := range k.local {
-		if k.local[name], err = k.redirect(text, dir, name); err != nil {
+		k.local[name], err = k.redirect(text, dir, name)
+		if err != nil {
 			return err
 		}
 	}

@@ -28,14 +28,17 @@ type Behaviour struct {
 
 // Behaviour describes the running server. year is the one for which the host's time zone is described.
 func (s *Server) Behaviour(ctx context.Context, year int) (b Behaviour, err error) {
-	if b.Options, err = s.Options.Effective(ctx); err != nil {
+	b.Options, err = s.Options.Effective(ctx)
+	if err != nil {
 		return b, err
 	}
 	maps.DeleteFunc(b.Options, func(name, _ string) bool { return !variable.Travels(name) })
-	if b.TableVariables, err = s.Monitor.TableVariables(ctx); err != nil {
+	b.TableVariables, err = s.Monitor.TableVariables(ctx)
+	if err != nil {
 		return b, err
 	}
-	if b.Charset, err = s.Monitor.KnownGlobals(ctx, "character_set_server", "collation_server"); err != nil {
+	b.Charset, err = s.Monitor.KnownGlobals(ctx, "character_set_server", "collation_server")
+	if err != nil {
 		return b, err
 	}
 	var zone string

@@ -53,7 +53,8 @@ func (s *Replica) PlanGTIDRepair(ctx context.Context, source *external.Server) (
 		return r, nil
 	}
 	if own.File != "" {
-		if own.Latest, err = source.Flavor().PositionAt(ctx, source.Querier(), own.File, own.Offset); err != nil {
+		own.Latest, err = source.Flavor().PositionAt(ctx, source.Querier(), own.File, own.Offset)
+		if err != nil {
 			return r, err
 		}
 	}

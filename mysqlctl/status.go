@@ -97,7 +97,8 @@ func (s *Monitor) status(ctx context.Context) (Status, error) {
 			r.Filtered = r.Filtered || !refilling
 		}
 		if raw.Partial {
-			if st.Received, err = s.relay.completeReceived(st.Received, st.Executed); err != nil {
+			st.Received, err = s.relay.completeReceived(st.Received, st.Executed)
+			if err != nil {
 				r.SQLError = flavor.UnreadableRelayLog(err)
 			}
 		}

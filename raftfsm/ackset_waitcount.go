@@ -128,7 +128,8 @@ func (d *facts) stalled() bool {
 			since = append(since, n.Report.Replica.Progress+n.ReportAge)
 		}
 	}
-	if slices.Sort(since); len(since) >= d.s.K {
+	slices.Sort(since)
+	if len(since) >= d.s.K {
 		waits = min(waits, since[d.s.K-1])
 	}
 	return waits >= d.s.Policy.AckStalled

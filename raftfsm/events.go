@@ -95,7 +95,8 @@ func (e *Event) addLevel2Fields(s *State, c Command) {
 	case CmdPromote, CmdSettle:
 		e.Node, e.Loss, e.Outage, e.Steps = s.Primary, c.Lossy, c.Outage, c.Steps
 	case CmdRequest:
-		if e.Outcome = GivenUp; c.Request != nil {
+		e.Outcome = GivenUp
+		if c.Request != nil {
 			e.Outcome, e.Request, e.Node = Asked, c.Request.Kind, c.Request.Target
 		}
 	case CmdResume:

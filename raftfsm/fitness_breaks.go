@@ -108,7 +108,8 @@ func (s mutation) setBreak(index uint64, c Command) string {
 			b.Outdated = append(b.Outdated, Acker{Node: m.ID, ServerUUID: m.ServerUUID})
 		}
 	}
-	if s.Break = &b; !b.Loading {
+	s.Break = &b
+	if !b.Loading {
 		s.UnloggedAt = c.At
 	}
 	return ""

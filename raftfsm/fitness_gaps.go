@@ -87,7 +87,8 @@ func (s mutation) addRepair(r Repair) {
 }
 
 func (s mutation) setGaps(gaps []Gap) {
-	if s.Gaps = slices.Clone(gaps); len(gaps) == 0 {
+	s.Gaps = slices.Clone(gaps)
+	if len(gaps) == 0 {
 		s.Gaps = nil // use nil, so that the state equals one restored from a snapshot
 	}
 }

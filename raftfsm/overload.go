@@ -28,7 +28,8 @@ func (obs *Observations) commonSlowdown(s *State) int {
 	hosts := 0
 	for _, m := range s.Members {
 		if n := obs.node(m.ID); !m.Witness && !m.Follower && n.report != nil && obs.clock-n.at <= s.Policy.Lease {
-			if hosts++; n.report.Slowdown > 1 {
+			hosts++
+			if n.report.Slowdown > 1 {
 				factors = append(factors, min(n.report.Slowdown, MaxSlowdown))
 			}
 		}

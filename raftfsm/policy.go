@@ -142,7 +142,8 @@ var PolicyFields = []PolicyField{
 		}
 		return strconv.Itoa(p.Acks)
 	}, func(p *Policy, v string) (err error) {
-		if p.Acks = -1; v != "half" {
+		p.Acks = -1
+		if v != "half" {
 			p.Acks, err = parseInt(v, 0, 100)
 		}
 		return err

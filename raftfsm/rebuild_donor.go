@@ -38,7 +38,8 @@ func (d rebuildPlanner) donors(rec Member, req RebuildRequest) []donor {
 		if c.refusal.Code == "" {
 			c.refusal = d.checkDonor(rec, m, req)
 		}
-		if c.description = "the primary, which is busy serving clients"; m.ID != d.s.Primary && c.refusal.Code == "" {
+		c.description = "the primary, which is busy serving clients"
+		if m.ID != d.s.Primary && c.refusal.Code == "" {
 			c.lag = d.v.Node(m.ID).Report.Replica.Lag
 			c.description = fmt.Sprintf("a healthy replica, %.1f s behind", c.lag.Seconds())
 		}

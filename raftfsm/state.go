@@ -324,7 +324,8 @@ func (s State) Clone() State {
 	s.Intent = clonePointer(s.Intent)
 	s.External = clonePointer(s.External)
 	s.FormerExternal = clonePointer(s.FormerExternal)
-	if s.Break = clonePointer(s.Break); s.Break != nil {
+	s.Break = clonePointer(s.Break)
+	if s.Break != nil {
 		s.Break.Outdated = slices.Clone(s.Break.Outdated)
 	}
 	return s

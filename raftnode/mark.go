@@ -116,10 +116,12 @@ func readMark(path string) ([]byte, error) {
 func (s *store) mark(id string) (mark, error) {
 	m := mark{id: id}
 	var err error
-	if m.term, err = s.disk.GetUint64([]byte(keyTerm)); err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
+	m.term, err = s.disk.GetUint64([]byte(keyTerm))
+	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return m, err
 	}
-	if m.index, err = s.disk.LastIndex(); err != nil {
+	m.index, err = s.disk.LastIndex()
+	if err != nil {
 		return m, err
 	}
 	if m.index > 0 {
@@ -194,7 +196,8 @@ func (m *marks) beforeTruncate(last uint64) (done func()) {
 	now, err := m.store.mark(m.id)
 	if err == nil && last < now.index {
 		now.index, now.last = last, 0
-		if now.last, err = m.store.termOf(last); err != nil {
+		now.last, err = m.store.termOf(last)
+		if err != nil {
 			now.index = 0 // the entry is in a snapshot, or the log is empty
 		}
 		m.put(now)

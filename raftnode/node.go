@@ -99,7 +99,8 @@ func open(cfg Config, st *store) (*Node, error) {
 	n.peers = newTransport(n)
 	rc := cfg.raftConfig()
 	rc.NotifyCh = n.notify
-	if n.raft, err = raft.NewRaft(rc, fsm, st.log, st.disk, st.snaps, n.peers); err != nil {
+	n.raft, err = raft.NewRaft(rc, fsm, st.log, st.disk, st.snaps, n.peers)
+	if err != nil {
 		_ = n.peers.Close()
 		return nil, fmt.Errorf("start Raft: %w", err)
 	}

@@ -89,7 +89,8 @@ func openError(dir string, err error) error {
 
 func (s *store) init(cfg Config) error {
 	var err error
-	if s.log, err = raft.NewLogCache(logCache, s.disk); err != nil {
+	s.log, err = raft.NewLogCache(logCache, s.disk)
+	if err != nil {
 		return err
 	}
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, snapshotsKept, newLogger(cfg.Logger, slog.LevelWarn))

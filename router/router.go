@@ -80,7 +80,8 @@ func newRouter(o Options, log *slog.Logger, version string) (*router, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.MaxConnections, err = connectionLimit(o.MaxConnections, openFileLimit(), log); err != nil {
+	o.MaxConnections, err = connectionLimit(o.MaxConnections, openFileLimit(), log)
+	if err != nil {
 		return nil, err
 	}
 	config := proxy.Config{

@@ -50,7 +50,8 @@ func ParseAddr(s string) (netip.Addr, error) {
 // gets the exit code for a permanent refusal. Other causes, such as a missing interface, may go away after boot.
 func problem(code, hint, format string, args ...any) *coded.Error {
 	e := coded.Coded(code, format, args...)
-	if e.Hint = hint; code == coded.CodeVIPInUse {
+	e.Hint = hint
+	if code == coded.CodeVIPInUse {
 		e.Code = coded.ExitRefused
 	}
 	return e

@@ -127,7 +127,8 @@ func (m *Manager) addOrRenew(a *address) {
 	if err != nil && (a.failed == nil || a.failed.Error() != err.Error()) {
 		m.log.Error("cannot add the virtual IP", "vip", a.Addr, "interface", a.link.name, "err", err)
 	}
-	if a.failed = err; err != nil {
+	a.failed = err
+	if err != nil {
 		return
 	}
 	a.expires = now + left.Truncate(minLifetime)

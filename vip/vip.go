@@ -240,7 +240,8 @@ func (m *Manager) applyOrders() {
 	m.mu.Unlock()
 	for _, a := range m.addresses {
 		before := a.order.want
-		if a.order = orders[a.Role]; a.order.fresh {
+		a.order = orders[a.Role]
+		if a.order.fresh {
 			a.granted = m.cfg.Boottime()
 		}
 		switch {

@@ -113,7 +113,8 @@ func (m *Manifest) Server() string { return cmp.Or(m.Product, defaultProduct) }
 
 // SetServer records the kind and the version of the server that the data are from.
 func (m *Manifest) SetServer(product, version string) {
-	if m.Product, m.MySQL = product, version; product == defaultProduct {
+	m.Product, m.MySQL = product, version
+	if product == defaultProduct {
 		m.Product = ""
 	}
 }
@@ -329,7 +330,8 @@ func ListBackups(dir string) ([]Backup, error) {
 			out = append(out, b)
 			continue
 		}
-		if b.Manifest, err = ReadManifest(path); err == nil {
+		b.Manifest, err = ReadManifest(path)
+		if err == nil {
 			err = checkSizes(filepath.Join(path, BackupData), b.Files)
 		} else if errors.Is(err, ErrIncomplete) && !fsutil.Exists(filepath.Join(path, BackupData)) && !fsutil.Exists(filepath.Join(path, PackedSums)) {
 			continue // not a backup

@@ -92,7 +92,8 @@ func removeGently(dir string, pause func() bool) (done bool, err error) {
 	stop := errors.New("stop")
 	var freed int64
 	free := func(n int64) error {
-		if freed += n; freed < freeStep {
+		freed += n
+		if freed < freeStep {
 			return nil
 		}
 		if freed = 0; pause() {

@@ -102,7 +102,8 @@ type Meter struct {
 // Take must be called before n bytes are written. It returns ErrNoSpace if they would use the
 // reserved disk space. Later calls succeed again once space has been freed.
 func (m *Meter) Take(n int) error {
-	if m.credit -= int64(n); m.credit > 0 {
+	m.credit -= int64(n)
+	if m.credit > 0 {
 		return nil
 	}
 	m.credit = 0
@@ -110,7 +111,8 @@ func (m *Meter) Take(n int) error {
 	if err != nil {
 		return err
 	}
-	if m.credit = meterStep; !s.unknown {
+	m.credit = meterStep
+	if !s.unknown {
 		m.credit = min(meterStep, s.Reserve/4, s.Free-s.Reserve-int64(n))
 	}
 	return nil

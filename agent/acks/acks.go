@@ -107,7 +107,8 @@ func New(c Config) (*Server, error) {
 	c.Log.Held = func() gtid.Set { return *s.executed.Load() }
 	c.Log.AwaitReceived = s.awaitReceived
 	c.Log.Pace = s.pace
-	if s.own, err = agentlog.Open(c.Log); err != nil {
+	s.own, err = agentlog.Open(c.Log)
+	if err != nil {
 		return nil, err
 	}
 	s.acking.Store(s.source.text() != "") // a restarted agent resumes acknowledging only if mysqld still has that source

@@ -50,7 +50,8 @@ func (svc *Service) checkAccess(ctx context.Context) {
 			a = *old
 		}
 		var r backup.ClusterRecord
-		if r, a.err = svc.readRecord(ctx, settings.Decode(record.Text)); a.err == nil && r.Line.Current().ID == s.Line().Current().ID {
+		r, a.err = svc.readRecord(ctx, settings.Decode(record.Text))
+		if a.err == nil && r.Line.Current().ID == s.Line().Current().ID {
 			a.archived = r.Archived
 		}
 		if a.err == nil && time.Since(worked) > giveUpAfter {

@@ -107,7 +107,8 @@ func (svc *Service) sharedJob(s *raftfsm.State) (string, func() *job) {
 		secret = *credentials
 	}
 	return fmt.Sprint(s.Line().Current().ID, section.Values, secret.AccessKeyID, secret.SecretAccessKey, secret.SessionToken, secret.Source), func() *job {
-		if svc.clearWork(); err != nil { // checkAccess reports it
+		svc.clearWork()
+		if err != nil { // checkAccess reports it
 			return nil
 		}
 		return svc.newJob(cfg, credentials, s.Line(), filepath.Join(svc.Config.DataDir, config.UploadDir, host.RandomHex(4)))

@@ -82,7 +82,8 @@ func (a *assigner) next(s *raftfsm.State, v *raftfsm.View, now time.Time) api.Ba
 		a.unfitSince = time.Time{}
 		return d
 	}
-	if a.unfitSince = cmp.Or(a.unfitSince, now); len(fit) > 0 && (d.Worker == "" || now.Sub(a.unfitSince) >= moveAfter) {
+	a.unfitSince = cmp.Or(a.unfitSince, now)
+	if len(fit) > 0 && (d.Worker == "" || now.Sub(a.unfitSince) >= moveAfter) {
 		d.Worker, d.Since, a.unfitSince = fit[0], now.UTC(), time.Time{}
 	}
 	return d

@@ -99,7 +99,8 @@ func (j *job) start(ctx context.Context) (stop func()) {
 	done := make(chan struct{})
 	go contain.Func(ctx, func() {
 		defer close(done)
-		if component.RunBounded(ctx, j.awaitHistory); ctx.Err() == nil {
+		component.RunBounded(ctx, j.awaitHistory)
+		if ctx.Err() == nil {
 			component.RunAll(ctx, runs...)
 		}
 	})()
@@ -125,7 +126,8 @@ func (j *job) problems() (out []raftfsm.Problem) {
 
 func (j *job) fillReport(r *raftfsm.Report) {
 	b, place := r.Backups, j.cfg.Backup.Place()
-	if b.Shared = j.shared; j.scheduler != nil {
+	b.Shared = j.shared
+	if j.scheduler != nil {
 		b.Schedules, b.Late = append(b.Schedules, place), b.Late || j.scheduler.Late()
 	}
 	if j.archiver != nil {
@@ -133,7 +135,8 @@ func (j *job) fillReport(r *raftfsm.Report) {
 			place = cmp.Or(j.cfg.Archive.Dir, place)
 		}
 		st := j.archiver.Status()
-		if b.Archives, r.Archived = append(b.Archives, place), st.UpTo; !st.Lost.IsEmpty() {
+		b.Archives, r.Archived = append(b.Archives, place), st.UpTo
+		if !st.Lost.IsEmpty() {
 			b.Diverged = j.line.Current().ID
 		}
 	}

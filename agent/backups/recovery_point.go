@@ -90,7 +90,8 @@ func (p *recoveryPoint) run(ctx context.Context) {
 func (p *recoveryPoint) relist(ctx context.Context, logs archive.Reach) bool {
 	began := time.Now()
 	c := p.list(ctx)
-	if p.listedAt, p.took = time.Now(), time.Since(began); c.Unread != nil && len(c.Backups) == 0 {
+	p.listedAt, p.took = time.Now(), time.Since(began)
+	if c.Unread != nil && len(c.Backups) == 0 {
 		p.log.Debug("cannot list the backups for the recovery point", "err", c.Unread)
 		return false
 	}
@@ -154,7 +155,8 @@ func (p *recoveryPoint) update(ctx context.Context) {
 		p.moved = asked
 	}
 	p.point.Logs = logs.End
-	if p.point.Time, p.isLevel = at.UTC(), level; level {
+	p.point.Time, p.isLevel = at.UTC(), level
+	if level {
 		p.level = asked
 	} else if !p.toEnd {
 		p.level = time.Time{}

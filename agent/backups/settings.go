@@ -85,7 +85,8 @@ func (svc *Service) set(ctx context.Context, ask api.SetBackupSettings) (reply a
 	if err := svc.leave(ctx, &s, old, next); err != nil {
 		reply.Notes = append(reply.Notes, "warning: a restore from the former store will not know that it is out of date: "+err.Error())
 	}
-	if reply.Values, reply.Credentials = next.Values, len(next.Sealed) > 0; ask.Off {
+	reply.Values, reply.Credentials = next.Values, len(next.Sealed) > 0
+	if ask.Off {
 		svc.Cluster.Record(ask.By + " turned the cluster's backups off")
 		return reply, svc.Cluster.WriteSharedRecord(ctx, api.BackupDutyRecord, func(string) (string, error) { return "", nil })
 	}
@@ -149,7 +150,8 @@ func (svc *Service) changed(section settings.Section, ask *api.SetBackupSettings
 	if err != nil {
 		return section, err
 	}
-	if section.Values = cfg.SharedBackup(); ask.Credentials != nil {
+	section.Values = cfg.SharedBackup()
+	if ask.Credentials != nil {
 		err = section.Seal(svc.secrets(), json.RawMessage(ask.Credentials))
 	}
 	return section, err

@@ -60,7 +60,8 @@ func (t *Service) visitAckers(ctx context.Context) {
 			if err != nil {
 				t.Log.Debug("cannot log in to another member's mysqld", "name", m.Name, "err", err)
 			}
-			if all[m.ID] = all[m.ID].after(time.Now(), err); all[m.ID].failures >= unreachableAfter && !m.NoPromote {
+			all[m.ID] = all[m.ID].after(time.Now(), err)
+			if all[m.ID].failures >= unreachableAfter && !m.NoPromote {
 				found = append(found, raftfsm.Problem{Code: coded.CodeUnreachable,
 					Text: fmt.Sprintf("cannot connect to the mysqld of %s, and so could not replicate from it after a failover: %v", m.Name, err)})
 			}

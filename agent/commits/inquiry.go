@@ -90,14 +90,16 @@ func (svc *Service) newInquiry(s *raftfsm.State, way succession) *inquiry {
 
 func (q *inquiry) answer(ctx context.Context, c routing.Commit, opened time.Time) (out routing.Outcome, err error) {
 	e := evidence{succession: q.way}
-	if e.has, err = q.has(ctx); err != nil {
+	e.has, err = q.has(ctx)
+	if err != nil {
 		return out, err
 	}
 	for _, read := range q.logs {
 		if e.decide(c, opened).Why != whyIncomplete {
 			break
 		}
-		if e.log, err = read(ctx); err != nil {
+		e.log, err = read(ctx)
+		if err != nil {
 			return out, err
 		}
 	}

@@ -50,7 +50,8 @@ func (h *heldLogs) update(now time.Time, paths []string) {
 		} else if f, err := os.Open(path); err == nil {
 			h.files = slices.Insert(h.files, end, &heldFile{f, info, now})
 		}
-		if size += info.Size(); size >= longTail {
+		size += info.Size()
+		if size >= longTail {
 			break
 		}
 	}

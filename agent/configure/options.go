@@ -120,7 +120,8 @@ func (o *options) accept(check func(option.Set) error) error {
 	if st.Revision == section.Revision() && maps.Equal(wanted, st.Wanted) {
 		return nil
 	}
-	if st.StartFailed = st.StartFailed && maps.Equal(wanted, st.Wanted); st.StartFailed {
+	st.StartFailed = st.StartFailed && maps.Equal(wanted, st.Wanted)
+	if st.StartFailed {
 		st.Revision = section.Revision()
 		o.save(st)
 		return nil
@@ -299,7 +300,8 @@ func differing[V comparable](a, b map[string]V) []string {
 func withOption(set option.Set, name string, o option.Option) option.Set {
 	out := option.Set{}
 	maps.Copy(out, set)
-	if out[name] = o; o == "" {
+	out[name] = o
+	if o == "" {
 		delete(out, name)
 	}
 	return out

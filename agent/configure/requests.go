@@ -90,7 +90,8 @@ func (svc *Service) set(ctx context.Context, ask api.SetSettings) (reply api.Sha
 			texts = append(texts, key+"="+next.Values[key])
 		}
 	}
-	if reply.Values = next.Public(); ask.DryRun {
+	reply.Values = next.Public()
+	if ask.DryRun {
 		return reply, nil
 	}
 	if len(texts) > 0 {
@@ -202,7 +203,8 @@ func (svc *Service) check(ctx context.Context, p proposal) (byMysqld bool, err e
 func (svc *Service) hosts(ctx context.Context, revision int64, timeout time.Duration) []api.HostSettings {
 	hosts := rpc.FanOut(svc.Cluster.State().Members, func(m raftfsm.Member) api.HostSettings {
 		h, err := rpc.CallWithin[api.HostSettings](ctx, timeout, svc.HTTP, m.Address, api.PathHostSettings, revision)
-		if h.Node = m.Name; err != nil {
+		h.Node = m.Name
+		if err != nil {
 			h.Note = "no answer; it checks and applies the settings when it returns"
 		}
 		return h
@@ -230,7 +232,8 @@ func (svc *Service) describe(ctx context.Context, revision int64) (h api.HostSet
 	}
 	var notes []string
 	if o != nil {
-		if o.describe(ctx, h.Values); o.state.Load().Revision < current.Revision() {
+		o.describe(ctx, h.Values)
+		if o.state.Load().Revision < current.Revision() {
 			notes = append(notes, "it checks and applies the options when its mysqld is in service")
 		}
 	}

@@ -43,7 +43,8 @@ func Detect() (m Mode, err error) {
 	}
 	m.Grace, m.Pod = defaultGrace, os.Getenv("KUBERNETES_SERVICE_HOST") != ""
 	if text := os.Getenv(graceVariable); text != "" {
-		if m.Grace, err = time.ParseDuration(text); err != nil || m.Grace <= 0 {
+		m.Grace, err = time.ParseDuration(text)
+		if err != nil || m.Grace <= 0 {
 			return m, coded.Usage("%s: %q is not a positive duration", graceVariable, text).WithHint("Give the container's stop timeout with a unit, such as 60s.")
 		}
 	}

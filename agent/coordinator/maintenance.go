@@ -20,7 +20,8 @@ func (c *Coordinator) Maintain(ctx context.Context, in api.AskMaintenance) (api.
 		b.Target, b.Name = m.ID, m.Name
 		cmd := raftfsm.Command{Kind: raftfsm.CmdMaintain, Node: m.ID}
 		if !in.On {
-			if b.Already = !m.Maintained(); b.Already {
+			b.Already = !m.Maintained()
+			if b.Already {
 				return nil, nil
 			}
 			return &cmd, nil
@@ -32,7 +33,8 @@ func (c *Coordinator) Maintain(ctx context.Context, in api.AskMaintenance) (api.
 			}
 			return nil, refusalError(no)
 		}
-		if cmd.Why = "by " + in.By; in.Reason != "" {
+		cmd.Why = "by " + in.By
+		if in.Reason != "" {
 			cmd.Why += ": " + in.Reason
 		}
 		if in.For > 0 {

@@ -35,7 +35,8 @@ func (c *Coordinator) ask(ctx context.Context, kind raftfsm.RequestKind, in api.
 			}
 		}
 		b = api.Begun{Target: to.ID, Name: to.Name, Primary: s.Name(s.Primary), Epoch: s.Epoch, Seen: s.LastEvent()}
-		if b.Index = findRequest(s, kind, to, in.Seen); b.Index != 0 {
+		b.Index = findRequest(s, kind, to, in.Seen)
+		if b.Index != 0 {
 			return nil, nil // the client is retrying a request that is already recorded
 		}
 		var r raftfsm.Request

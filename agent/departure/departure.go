@@ -62,7 +62,8 @@ func (svc *service) prepare(ctx context.Context, ask api.AskDeparture) (d api.De
 	if isPrimary {
 		variables = svc.Config.MySQL.PrimaryVariables
 		d.Redirect = server.Replica.RedirectStatements(self.MySQLHost, self.MySQLPort)
-		if d.IdleAccounts, err = svc.idleAccounts(ctx, server, &s); err == nil && len(s.Members) == 1 {
+		d.IdleAccounts, err = svc.idleAccounts(ctx, server, &s)
+		if err == nil && len(s.Members) == 1 {
 			err = checkReplicasLeft(ctx, server)
 		}
 	} else {

@@ -82,10 +82,12 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 
 	// The order of the next three reads matters, because mysqld may be purging binary logs meanwhile. A purge first
 	// updates the index file, then updates gtid_purged, and then removes the files.
-	if now.Oldest, _, err = srv.BinlogSpan(); err != nil {
+	now.Oldest, _, err = srv.BinlogSpan()
+	if err != nil {
 		return err
 	}
-	if now.Executed, now.Purged, err = srv.History(ctx); err != nil {
+	now.Executed, now.Purged, err = srv.History(ctx)
+	if err != nil {
 		return err
 	}
 	oldest, newest, err := srv.BinlogSpan()
@@ -232,7 +234,8 @@ func (w *Watcher) distrustReplica(s *raftfsm.State, r *raftfsm.Report) {
 		w.cfg.Notify()
 	}
 	w.update(func(l *ledger) {
-		if l.Break = nil; skipping(r) == "" && why != "" {
+		l.Break = nil
+		if skipping(r) == "" && why != "" {
 			l.Skipped = ""
 		}
 	})

@@ -91,7 +91,8 @@ type Watcher struct {
 func New(cfg Config) *Watcher {
 	w := &Watcher{cfg: cfg, save: make(chan struct{}, 1), tables: map[raftfsm.NodeID]tableDiff{}}
 	var err error
-	if w.ledger, err = readLedger(cfg.File); err != nil {
+	w.ledger, err = readLedger(cfg.File)
+	if err != nil {
 		cfg.Log.Warn("cannot read the file that records changes that bypassed the binary log: the data will be compared", "err", err)
 	}
 	if w.ledger.Break != nil {

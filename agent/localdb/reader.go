@@ -60,7 +60,8 @@ func (d *Reader) Open(ctx context.Context) (server *mysqlctl.Server, free func()
 func (d *Reader) free() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.users--; d.users == 0 {
+	d.users--
+	if d.users == 0 {
 		d.idle = time.AfterFunc(readerIdleTimeout, d.Close)
 	}
 }

@@ -150,7 +150,8 @@ func unanswered(entry string, addrs []string, answered map[string]bool) (silent 
 	all, up, most := map[kind]int{}, map[kind]int{}, 0
 	for _, addr := range addrs {
 		k := kindOf(addr)
-		if all[k]++; answered[addr] {
+		all[k]++
+		if answered[addr] {
 			up[k]++
 			most = max(most, up[k])
 		}

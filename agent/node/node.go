@@ -168,10 +168,12 @@ func New(cfg Config) (*Node, error) {
 		}},
 		id: rand.Text(),
 	}
-	if n.tokens, err = lease.OpenTokens(cfg.DataDir); err != nil {
+	n.tokens, err = lease.OpenTokens(cfg.DataDir)
+	if err != nil {
 		return nil, err
 	}
-	if n.lease, err = lease.Open(cfg.RuntimeDir, cfg.ID, boot, cfg.Clock); err != nil {
+	n.lease, err = lease.Open(cfg.RuntimeDir, cfg.ID, boot, cfg.Clock)
+	if err != nil {
 		return nil, errors.Join(err, n.tokens.Close())
 	}
 	n.wire()

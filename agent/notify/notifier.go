@@ -132,7 +132,8 @@ func (n *Notifier) watch(ctx context.Context, src *Source) {
 	for failed := 0; ctx.Err() == nil; _ = wait.Idle(ctx, pollEvery) {
 		seen, active := src.Poll(ctx)
 		src.last.Store(&Snapshot{Health: seen.Health, Outlook: seen.Outlook})
-		if src.active.Store(active); !active {
+		src.active.Store(active)
+		if !active {
 			w = Watch{After: n.After, From: n.From}
 			failed = 0
 			n.clearErrors(src)
@@ -141,7 +142,8 @@ func (n *Notifier) watch(ctx context.Context, src *Source) {
 		now, b := time.Now(), src.Store.Read()
 		w.Poll(now, seen.quieted(&b), &b)
 		err := src.update(ctx, func(b *Outbox) { n.queue(now, b, &w, seen) })
-		if failed++; err == nil {
+		failed++
+		if err == nil {
 			failed = 0
 			n.setError(origin{source: src}, "")
 		} else if failed > toleratedFailures {
@@ -245,7 +247,8 @@ func (n *Notifier) report(at origin, msg QueuedMessage, tries int, err error, dr
 func (n *Notifier) setError(at origin, text string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.failures[at] = (failure{text, time.Now()}); text == "" {
+	n.failures[at] = (failure{text, time.Now()})
+	if text == "" {
 		delete(n.failures, at)
 	}
 }

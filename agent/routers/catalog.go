@@ -61,7 +61,8 @@ func (c *cataloger) update(epoch uint64, r stored.Reading, err error, now time.T
 	if err == nil {
 		c.failures = 0
 	} else {
-		if c.failures++; c.failures < catalogFailures {
+		c.failures++
+		if c.failures < catalogFailures {
 			return false
 		}
 		next.Objects, next.Err = nil, err.Error()
@@ -104,7 +105,8 @@ func (s *Service) watchCatalog(ctx context.Context) {
 		var poll <-chan time.Time
 		if to := s.current(); len(to) > 0 {
 			poll = time.After(routing.CatalogInterval)
-			if s.checkCatalog(ctx, &c, to); c.failures > 0 && c.failures < catalogFailures {
+			s.checkCatalog(ctx, &c, to)
+			if c.failures > 0 && c.failures < catalogFailures {
 				poll = time.After(catalogRetry)
 			} else if c.failures > 0 {
 				poll = time.After(routing.CatalogInterval)

@@ -62,7 +62,8 @@ func (svc *service) check(members []raftfsm.Member, visit func(raftfsm.Member) e
 		if err == nil || errors.Is(err, errAgentDown) {
 			continue
 		}
-		if failures[m.ID] = svc.failures[m.ID] + 1; failures[m.ID] >= reportAfter {
+		failures[m.ID] = svc.failures[m.ID] + 1
+		if failures[m.ID] >= reportAfter {
 			unreachable[m.ID] = err.Error()
 		}
 	}

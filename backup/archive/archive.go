@@ -261,8 +261,10 @@ func (a *Archive) checkContinuity(ctx context.Context) (gtid.Set, error) {
 		return gtid.Set{}, err
 	}
 	if a.store.End().Number == 0 && a.store.Before.IsEmpty() {
-		if a.store.Before = purged; a.cfg.Start != nil {
-			if a.store.Before, err = a.cfg.Start(ctx, purged); err != nil {
+		a.store.Before = purged
+		if a.cfg.Start != nil {
+			a.store.Before, err = a.cfg.Start(ctx, purged)
+			if err != nil {
 				return gtid.Set{}, failed(err)
 			}
 		}
@@ -375,7 +377,8 @@ func (a *Archive) awaitSafe(ctx context.Context, b *binlog.TxHeader) error {
 	timeout := time.After(maxHold)
 	for {
 		safe, _, changed := a.cfg.Safe()
-		if a.safe = safe; safe.Has(b.UUID, b.Tag, b.Number) {
+		a.safe = safe
+		if safe.Has(b.UUID, b.Tag, b.Number) {
 			return nil
 		}
 		if err := a.sync(); err != nil {

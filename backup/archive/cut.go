@@ -66,7 +66,8 @@ func (c cutter) put(ctx context.Context, store objects.Store, p piece, before gt
 	if err := c.pack(io.MultiWriter(body, sum), log); err != nil {
 		return h, err
 	}
-	if h.Bytes, err = body.Seek(0, io.SeekCurrent); err != nil {
+	h.Bytes, err = body.Seek(0, io.SeekCurrent)
+	if err != nil {
 		return h, err
 	}
 	h.Cluster, h.History = c.line.Current().Cluster, c.line.Current().ID
@@ -168,13 +169,15 @@ func beginAt(in io.Reader, from int64, before gtid.Set, name string) error {
 // describe verifies a log's checksums, and returns its GTID sets and times.
 func describe(ctx context.Context, log string) (h header, err error) {
 	h.Format = pieceFormat
-	if h.Before, h.After, err = binlog.Verify(ctx, log, -1); err != nil {
+	h.Before, h.After, err = binlog.Verify(ctx, log, -1)
+	if err != nil {
 		return h, err
 	}
 	var times binlog.Times
 	_, err = binlog.ReadTransactions(log, func(t binlog.TxHeader, _, _ int64) error {
 		times.Add(t)
-		if h.Last = t.At.UTC(); h.First.IsZero() {
+		h.Last = t.At.UTC()
+		if h.First.IsZero() {
 			h.First = h.Last
 		}
 		return nil

@@ -98,7 +98,8 @@ func (d *destination) added(p piece, h *header) {
 	d.have = current(append(slices.Clip(d.have), p))
 	if d.end.Before(p.end()) {
 		before := d.last.Last
-		if d.end, d.last = p.end(), *h; h.Last.IsZero() {
+		d.end, d.last = p.end(), *h
+		if h.Last.IsZero() {
 			d.last.Last = before
 		}
 	}
@@ -157,7 +158,8 @@ func (d *destination) nextCut(ctx context.Context, end, limit logstore.Extent) (
 			p.from = end.Size
 		}
 		if n < limit.Number {
-			if p.to, err = d.source.size(ctx, n); err != nil {
+			p.to, err = d.source.size(ctx, n)
+			if err != nil {
 				return piece{}, err
 			}
 		}
@@ -171,7 +173,8 @@ func (d *destination) nextCut(ctx context.Context, end, limit logstore.Extent) (
 // putState writes the state if it has changed.
 func (d *destination) putState(ctx context.Context, s state) error {
 	d.lock.Lock()
-	if s.Line = d.source.line; len(d.have) > 0 {
+	s.Line = d.source.line
+	if len(d.have) > 0 {
 		s.Last, s.After = d.have[len(d.have)-1].name(), d.last.After
 	}
 	d.lock.Unlock()

@@ -84,7 +84,8 @@ func (r *Indexer) read(ctx context.Context, logs Logs) (x Index, err error) {
 	x.Complete, _ = logs.Complete(ctx) // without it, an idle period cannot be restored
 	var st state
 	var lost error // the damage of the state
-	if x.Unlogged, lost = logs.Unlogged(ctx); lost != nil && !errors.Is(lost, ErrDamaged) {
+	x.Unlogged, lost = logs.Unlogged(ctx)
+	if lost != nil && !errors.Is(lost, ErrDamaged) {
 		return x, fmt.Errorf("read the record of writes that bypassed the binary log (if it is damaged, move it away to go without that check): %w", lost)
 	}
 	if s, ok := logs.(*Stored); ok && lost == nil {
@@ -92,8 +93,10 @@ func (r *Indexer) read(ctx context.Context, logs Logs) (x Index, err error) {
 			return x, err
 		}
 	}
-	if x.Line = st.Line; len(x.Line) == 0 {
-		if x.Line, err = lineOf(logs); err != nil {
+	x.Line = st.Line
+	if len(x.Line) == 0 {
+		x.Line, err = lineOf(logs)
+		if err != nil {
 			return x, err
 		}
 	}
@@ -101,7 +104,8 @@ func (r *Indexer) read(ctx context.Context, logs Logs) (x Index, err error) {
 	if err != nil {
 		return x, err
 	}
-	if x.Logs, err = r.heads(ctx, logs, names); err != nil {
+	x.Logs, err = r.heads(ctx, logs, names)
+	if err != nil {
 		return x, err
 	}
 	if err := endFiles(ctx, logs, x.Logs); err != nil {

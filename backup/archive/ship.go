@@ -53,7 +53,8 @@ func (a *Archive) destinations(id string) (dir, bucket *destination) {
 		source := cutter{dir: Dir(a.spool(id)), work: a.work(), recipients: a.cfg.Recipients, line: a.cfg.Line}
 		s.id, s.inDir, s.uploaded, s.inBucket = id, Status{}, Status{}, state{}
 		s.dir = &destination{Stored: Dir(a.cfg.Dir).stored(""), source: source}
-		if source.dir = Dir(a.cfg.Dir); a.cfg.Bucket != nil {
+		source.dir = Dir(a.cfg.Dir)
+		if a.cfg.Bucket != nil {
 			s.bucket = &destination{Stored: a.cfg.Bucket(id), source: source, upstream: s.dir}
 		}
 	}

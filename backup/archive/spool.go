@@ -38,10 +38,12 @@ func (a *Archive) open(ctx context.Context) (id string, err error) {
 		return "", err
 	}
 	other := a.spool(id)
-	if a.meter.Dir = a.cfg.Dir; len(a.cfg.Recipients) > 0 {
+	a.meter.Dir = a.cfg.Dir
+	if len(a.cfg.Recipients) > 0 {
 		a.meter.Dir, other = other, a.cfg.Dir
 	}
-	if a.store, err = logstore.Open(a.meter.Dir, a.cfg.Size, true, a.cfg.Log); err != nil {
+	a.store, err = logstore.Open(a.meter.Dir, a.cfg.Size, true, a.cfg.Log)
+	if err != nil {
 		return "", err
 	}
 	if err = a.continueAfterFiles(other); err == nil && len(names) > 0 {

@@ -61,7 +61,8 @@ type locks struct {
 
 func (l *locks) Write(p []byte) (int, error) {
 	for part := range bytes.Lines(p) {
-		if l.line = append(l.line, part...); !bytes.HasSuffix(part, []byte("\n")) {
+		l.line = append(l.line, part...)
+		if !bytes.HasSuffix(part, []byte("\n")) {
 			break
 		}
 		// Before 10.11.8 and 11.4.2 the tool takes all locks at once. Later releases print the same message

@@ -28,7 +28,8 @@ func parsePosition(text string) (Position, error) {
 	}
 	p := Position{File: fields[0]}
 	var err error
-	if p.Offset, err = strconv.ParseUint(fields[1], 10, 64); err != nil {
+	p.Offset, err = strconv.ParseUint(fields[1], 10, 64)
+	if err != nil {
 		return Position{}, fmt.Errorf("invalid binary log position: %q", text)
 	}
 	if len(fields) == 3 {

@@ -54,7 +54,8 @@ func NewPacker(dir, scratch string, to crypt.Recipients) (*Packer, error) {
 		return nil, err
 	}
 	p.blocks = number(p.entries)
-	if p.sums, err = os.OpenFile(scratch, os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600); err != nil {
+	p.sums, err = os.OpenFile(scratch, os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
+	if err != nil {
 		return nil, err
 	}
 	for i := range p.entries {
@@ -87,7 +88,8 @@ func (p *Packer) Plan(ctx context.Context, base *io.SectionReader, progress func
 		if err := p.sumAll(ctx, progress); err != nil {
 			return 0, 0, err
 		}
-		if p.changed, err = p.compare(base); err != nil {
+		p.changed, err = p.compare(base)
+		if err != nil {
 			return 0, 0, fmt.Errorf("compare with the base backup: %w", err)
 		}
 	}

@@ -56,7 +56,8 @@ func (c Chain) Unpack(ctx context.Context, keys crypt.IdentityFile, dir string, 
 		return err
 	}
 	u := &unpacker{keys: keys, dir: dir, progress: progress}
-	if u.sums, err = os.CreateTemp(dir, ".ha-blocks-"); err != nil {
+	u.sums, err = os.CreateTemp(dir, ".ha-blocks-")
+	if err != nil {
 		return err
 	}
 	defer u.sums.Close()

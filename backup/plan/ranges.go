@@ -30,7 +30,8 @@ func (t *tree) ranges(tip *branch) (out Ranges) {
 		times := r.timeline(t.Now)
 		for _, from := range r.starts() {
 			s := r.span(from, times)
-			if s.From, s.To = later(s.From, p.From.Truncate(time.Second).Add(time.Second)), earlier(s.To, p.To); !s.From.After(s.To) {
+			s.From, s.To = later(s.From, p.From.Truncate(time.Second).Add(time.Second)), earlier(s.To, p.To)
+			if !s.From.After(s.To) {
 				all = append(all, times.certain(from.Backup, s)...)
 			}
 		}

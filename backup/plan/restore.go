@@ -90,7 +90,8 @@ func Restore(c *Contents, req Request) (Plan, error) {
 		return p, coded.Failed("%w", c.Unread).WithHint("correct that, because newer backups or logs may be there; --fallback restores what can be read")
 	}
 	if refusal == nil {
-		if p.Cluster = tip.Cluster; c.Unread != nil && req.toEnd() {
+		p.Cluster = tip.Cluster
+		if c.Unread != nil && req.toEnd() {
 			p.Short = cmp.Or(p.Short, "newer backups or logs may exist: "+c.Unread.Error())
 		}
 		return p, nil
@@ -135,7 +136,8 @@ func (t *tree) subject(req *Request) (tip *branch, err error) {
 	if req.NamedLogs && !unnamed && !slices.ContainsFunc(t.line(tip), func(b *branch) bool { return len(b.archives) > 0 }) {
 		return nil, coded.Refused(coded.CodeBadLog, "the logs in --binlogs do not belong to the history %s", tip.ID).WithHint("use a backup and logs of the same cluster")
 	}
-	if req.NamedLogs = unnamed; unnamed {
+	req.NamedLogs = unnamed
+	if unnamed {
 		for _, b := range t.branches {
 			b.archives, b.doubtful, b.forks, b.archived, b.ended = nil, nil, nil, gtid.Set{}, ""
 		}
@@ -192,7 +194,8 @@ func (t *tree) plan(tip *branch, req Request) (Plan, *coded.Error) {
 			continue
 		}
 		p, flaw := r.judge(w, &req)
-		if p.Line = lineOf(t.line(r[w.at].branch)); flaw == nil {
+		p.Line = lineOf(t.line(r[w.at].branch))
+		if flaw == nil {
 			return p, nil
 		}
 		refusal = cmp.Or(refusal, flaw)

@@ -96,7 +96,8 @@ func (t *tree) needed(own *branch, since, now time.Time) map[string]bool {
 		for _, from := range r.starts() {
 			switch s := r.span(from, times); {
 			case s.From.After(since):
-				if needed[from.Where] = true; best == "" && from.Copied.Equal(since) {
+				needed[from.Where] = true
+				if best == "" && from.Copied.Equal(since) {
 					best = from.Where
 				}
 			case best == "" || s.To.After(reach):

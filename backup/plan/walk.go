@@ -36,7 +36,8 @@ func routeOf(line []*branch) (r route) {
 		if l.limit.IsEmpty() {
 			l.limit = b.Fork
 		}
-		if l.limit = l.limit.Intersect(b.Fork); l.limit.IsEmpty() {
+		l.limit = l.limit.Intersect(b.Fork)
+		if l.limit.IsEmpty() {
 			break
 		}
 		if b.Cause == history.Restore {

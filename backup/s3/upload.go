@@ -93,7 +93,8 @@ type checkedReader struct {
 func (c *checkedReader) Read(p []byte) (int, error) {
 	n, err := c.r.Read(p)
 	_, _ = c.digest.Write(p[:n])
-	if c.read += int64(n); c.read < c.want.Size && !errors.Is(err, io.EOF) {
+	c.read += int64(n)
+	if c.read < c.want.Size && !errors.Is(err, io.EOF) {
 		return n, err
 	}
 	if got := c.digest.Sum().SHA256; got != c.want.SHA256 {

@@ -68,7 +68,8 @@ func (n *needs) find(ctx context.Context, cfg *Config, store backup.Store) []str
 		}
 	}
 	n.others, n.events, n.checked = foreignBackups(c, from.Running), now, time.Time{}
-	if n.hadBackup = n.hadBackup || len(own) > 0; len(reasons) == 0 && c.Unread == nil {
+	n.hadBackup = n.hadBackup || len(own) > 0
+	if len(reasons) == 0 && c.Unread == nil {
 		n.checked = time.Now()
 	}
 	maps.DeleteFunc(n.served, func(reason string, _ time.Time) bool { return c.Unread == nil && !slices.Contains(reasons, reason) })

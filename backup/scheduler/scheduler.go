@@ -210,7 +210,8 @@ func (s *Scheduler) hasDonor(ctx context.Context, wanted bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	was := s.noDonor
-	if s.noDonor = ""; err != nil && ctx.Err() == nil && time.Since(s.began) >= startGrace {
+	s.noDonor = ""
+	if err != nil && ctx.Err() == nil && time.Since(s.began) >= startGrace {
 		s.noDonor = textOf(err)
 	}
 	if was == "" && s.noDonor != "" {
@@ -237,7 +238,8 @@ func (s *Scheduler) checkLocation(ctx context.Context) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	was := s.locationErr
-	if s.locationErr = ""; err != nil {
+	s.locationErr = ""
+	if err != nil {
 		s.locationErr, s.lastKnown = textOf(err), false
 	}
 	if s.locationErr != was && err != nil {

@@ -103,7 +103,8 @@ func (f *Filter) matches(t summary.Transaction) bool {
 	}
 	rows, selected := int64(0), f.Selected(t)
 	for _, c := range selected {
-		if rows += c.Rows; c.Uncounted {
+		rows += c.Rows
+		if c.Uncounted {
 			return true
 		}
 	}

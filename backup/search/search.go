@@ -106,7 +106,8 @@ func (s *searcher) scan(ctx context.Context, in io.Reader, only *gtid.Set) (scan
 	room := s.Limit - len(s.result.Transactions)
 	var found []summary.Transaction
 	err := scanner.Scan(func(t summary.Transaction) {
-		if s.result.cover(t.Time); t.Changes == nil || t.Bytes < s.MinBytes || !s.matches(t) {
+		s.result.cover(t.Time)
+		if t.Changes == nil || t.Bytes < s.MinBytes || !s.matches(t) {
 			return
 		}
 		if found = append(found, t); len(found) > room {
@@ -159,7 +160,8 @@ func (m *meter) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	n, err := m.in.Read(p)
-	if m.s.progress.Bytes += int64(n); time.Since(m.s.reported) >= progressEvery {
+	m.s.progress.Bytes += int64(n)
+	if time.Since(m.s.reported) >= progressEvery {
 		m.s.reported = time.Now()
 		m.s.report(m.s.progress)
 	}

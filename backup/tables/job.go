@@ -207,7 +207,8 @@ func (j *Job) list(ctx context.Context, source *tablecopy.Session, result *Resul
 	if whole {
 		from, to := items[0].From.Schema, items[0].To.Schema
 		var names []string
-		if names, result.NotRestored, err = source.Contents(ctx, from); err != nil {
+		names, result.NotRestored, err = source.Contents(ctx, from)
+		if err != nil {
 			return nil, coded.Failed("list the tables of %s: %w", from, err)
 		}
 		items = nil
@@ -219,7 +220,8 @@ func (j *Job) list(ctx context.Context, source *tablecopy.Session, result *Resul
 	const rescue = "read it in a temporary copy: `ha restore --rescue`"
 	for _, it := range items {
 		w := &work{result: Table{Item: it}}
-		if w.Table, err = source.DescribeExactly(ctx, it.From); err == nil {
+		w.Table, err = source.DescribeExactly(ctx, it.From)
+		if err == nil {
 			w.schemaOptions, err = source.SchemaOptions(ctx, it.From.Schema)
 		}
 		switch {

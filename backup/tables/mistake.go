@@ -128,7 +128,8 @@ func (j *Job) findItems(ctx context.Context, source *tablecopy.Session) error {
 		} else {
 			it.To.Table = withSuffix(it.To.Table, suffix)
 		}
-		if j.Items = append(j.Items, it); !j.journalsOnly {
+		j.Items = append(j.Items, it)
+		if !j.journalsOnly {
 			continue
 		}
 		t, err := source.Describe(ctx, it.From)
@@ -158,7 +159,8 @@ func (j *Job) record(ctx context.Context, source *tablecopy.Session, id string, 
 	}
 	for i, w := range all {
 		j.Progress("reading "+w.String(), "")
-		if w.journal, err = source.Track(ctx, w.Table, fmt.Sprintf("%s_%d", id, i)); err != nil {
+		w.journal, err = source.Track(ctx, w.Table, fmt.Sprintf("%s_%d", id, i))
+		if err != nil {
 			return fmt.Errorf("save %s in the temporary server: %w", w.Name, err)
 		}
 	}
@@ -192,7 +194,8 @@ func (j *Job) loadJournals(ctx context.Context, source, primary *tablecopy.Sessi
 		if !w.changed() {
 			continue
 		}
-		if w.journalName, err = freeName(ctx, primary, w.result.To, all); err != nil {
+		w.journalName, err = freeName(ctx, primary, w.result.To, all)
+		if err != nil {
 			return err
 		}
 		entries := &work{Table: w.journal.Table, schemaOptions: w.schemaOptions, result: Table{Item: Item{w.Name, w.journalName}}}

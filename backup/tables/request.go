@@ -93,13 +93,15 @@ func Parse(tables []string, schema, as string, until binlog.Until) ([]Item, erro
 }
 
 func parseItem(flag, text, as string, until binlog.Until) (it Item, err error) {
-	if it.From, err = parseName(flag, text); err != nil {
+	it.From, err = parseName(flag, text)
+	if err != nil {
 		return it, err
 	}
 	isTable := flag == "table"
 	switch {
 	case as != "":
-		if it.To, err = parseName("as", as); err != nil {
+		it.To, err = parseName("as", as)
+		if err != nil {
 			return it, err
 		}
 		if isTable && it.To.Table == "" {

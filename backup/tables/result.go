@@ -113,12 +113,14 @@ func (j *Job) compareTable(ctx context.Context, primary *tablecopy.Session, scri
 		if err != nil {
 			return err
 		}
-		if r.Difference = &d; !reversing {
+		r.Difference = &d
+		if !reversing {
 			script.PutBack(live, d)
 		}
 	}
 	if w.changed() {
-		if r.Reversal, err = primary.Review(ctx, w.journal, w.journalName, live); err != nil {
+		r.Reversal, err = primary.Review(ctx, w.journal, w.journalName, live)
+		if err != nil {
 			return err
 		}
 		script.Reverse(r.Reversal)

@@ -116,7 +116,8 @@ func (j *Job) recordCluster(ctx context.Context, v *view) error {
 		return nil
 	}
 	return j.changeSecret(ctx, clusterSecret, func(s *object) {
-		if s.Metadata.Annotations[serversKey] = uid; formed {
+		s.Metadata.Annotations[serversKey] = uid
+		if formed {
 			s.Data[permitKey] = []byte{}
 		}
 	})

@@ -113,7 +113,8 @@ func (j *Job) printOnce(text string) {
 
 // load reads [Job.state], and returns the members and their volumes.
 func (j *Job) load(ctx context.Context) (v *view, volumes []object, err error) {
-	if j.state, err = j.readSecret(ctx, clusterSecret); err != nil {
+	j.state, err = j.readSecret(ctx, clusterSecret)
+	if err != nil {
 		return nil, nil, err
 	}
 	if volumes, err = list[object](ctx, j.kube, "persistentvolumeclaims"+j.selector(true)); err != nil {

@@ -51,7 +51,8 @@ func (j *Job) changeSecret(ctx context.Context, suffix string, change func(*obje
 	if err != nil {
 		return err
 	}
-	if change(&s); s.Metadata.ResourceVersion == "" {
+	change(&s)
+	if s.Metadata.ResourceVersion == "" {
 		err = j.kube.do(ctx, http.MethodPost, "secrets", s, nil)
 	} else {
 		err = j.kube.do(ctx, http.MethodPatch, "secrets/"+s.Metadata.Name, s, nil)
@@ -113,7 +114,8 @@ func (j *Job) deriveSecrets(ctx context.Context) error {
 
 // rotateSecret rotates the secret if the values have a later generation, or finishes an interrupted rotation.
 func (j *Job) rotateSecret(ctx context.Context) (err error) {
-	if j.state, err = j.readSecret(ctx, clusterSecret); err != nil {
+	j.state, err = j.readSecret(ctx, clusterSecret)
+	if err != nil {
 		return err
 	}
 	generation, _ := strconv.Atoi(j.state.Metadata.Annotations[generationKey]) // 0 if it was removed

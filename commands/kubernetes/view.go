@@ -72,7 +72,8 @@ func survey(ctx context.Context, secret string, addresses []string) (a answers) 
 			a.agents = append(a.agents, addresses[i])
 		}
 	}
-	if a.wrongSecret = refused.Load(); len(a.agents) > 0 {
+	a.wrongSecret = refused.Load()
+	if len(a.agents) > 0 {
 		a.status, _ = ask[api.Status](ctx, secret, api.PathStatus, a.agents...) // empty if none answers
 	}
 	return a
@@ -110,7 +111,8 @@ func (j *Job) observe(ctx context.Context) (*view, error) {
 		if p.container("ha").State.Running == nil {
 			m.problem = p.problem()
 		}
-		if v.pods[m.Name] = m; p.Status.PodIP != "" {
+		v.pods[m.Name] = m
+		if p.Status.PodIP != "" {
 			addresses = append(addresses, m.address)
 		}
 	}

@@ -117,7 +117,8 @@ func prepare(o Options) (*Sandbox, error) {
 	if o.Dir == "" {
 		o.Dir = DefaultDir(base, port)
 	}
-	if o.Dir, err = filepath.Abs(o.Dir); err != nil {
+	o.Dir, err = filepath.Abs(o.Dir)
+	if err != nil {
 		return nil, err
 	}
 	s, err := Open(o.Dir)
@@ -142,7 +143,8 @@ func prepare(o Options) (*Sandbox, error) {
 		return nil, err
 	}
 	s.Binary = binary
-	if s.Mysqld, err = FindMysqld(o.Mysqld, binary); err != nil {
+	s.Mysqld, err = FindMysqld(o.Mysqld, binary)
+	if err != nil {
 		return nil, err
 	}
 	return s, os.MkdirAll(s.Dir, 0o700)

@@ -19,7 +19,8 @@ import (
 
 // loadConfig reads the host's configuration and checks that it suits the request.
 func (n *node) loadConfig() (err error) {
-	if n.cfg, err = config.Load(n.path(configFile)); err != nil {
+	n.cfg, err = config.Load(n.path(configFile))
+	if err != nil {
 		return err
 	}
 	written := n.cfg
@@ -135,7 +136,8 @@ func (n *node) planSecret(p *Plan) (err error) {
 	c.Secret, c.SecretFile, c.SecretPath = wire.NewSecret(), "", path
 	if n.SecretFile != "" || len(n.Join)+len(c.Join) > 0 || n.member() || n.Restore != nil && n.Restore.Replace {
 		text = "store the cluster's secret in "
-		if c.Secret, err = n.secret("the cluster's secret (" + secretFile + " on its hosts)"); err != nil {
+		c.Secret, err = n.secret("the cluster's secret (" + secretFile + " on its hosts)")
+		if err != nil {
 			return err
 		}
 	}
@@ -154,7 +156,8 @@ func (n *node) planConfig(ctx context.Context, p *Plan) (err error) {
 		}
 	}
 	if c.Listen == "" {
-		if c.Listen, err = ownAddress(ctx, c.Join); err != nil {
+		c.Listen, err = ownAddress(ctx, c.Join)
+		if err != nil {
 			return err
 		}
 	}

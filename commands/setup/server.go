@@ -25,13 +25,15 @@ const (
 
 // findServer returns the installed server with its my.cnf, data directory and port.
 func (h *Host) findServer(ctx context.Context) (m config.MySQL, err error) {
-	if m.Mysqld = h.findProgram(); m.Mysqld == "" {
+	m.Mysqld = h.findProgram()
+	if m.Mysqld == "" {
 		return m, coded.Usage("neither mysqld nor mariadbd is installed").
 			WithHint("Install mysql-server, or mariadb-server and mariadb-backup. A host without a server needs --witness or --router.")
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if m.DefaultsFile, err = h.findMyCnf(ctx, m.Mysqld); err != nil {
+	m.DefaultsFile, err = h.findMyCnf(ctx, m.Mysqld)
+	if err != nil {
 		return m, err
 	}
 	defaults := "--no-defaults"

@@ -113,7 +113,8 @@ func (h *Host) Plan(ctx context.Context, r Request) (*Plan, error) {
 	for _, addr := range r.Join {
 		join = append(join, config.WithPort(addr, config.DefaultPort))
 	}
-	if r.Join = join; r.Router {
+	r.Join = join
+	if r.Router {
 		return h.planRouter(ctx, r)
 	}
 	return h.planNode(ctx, r)

@@ -53,7 +53,8 @@ func lacksCluster(ctx context.Context, c *config.Config) (bool, error) {
 // If bootstrap_expect is set, waiting would never end, because the cluster cannot bootstrap
 // without this host's agent, so checkCluster returns an error.
 func (t *Takeover) checkCluster(ctx context.Context) (err error) {
-	if t.lacksCluster, err = lacksCluster(ctx, t.cfg); err != nil || !t.lacksCluster || t.cfg.BootstrapExpect == 0 {
+	t.lacksCluster, err = lacksCluster(ctx, t.cfg)
+	if err != nil || !t.lacksCluster || t.cfg.BootstrapExpect == 0 {
 		return err
 	}
 	return coded.Refused(coded.CodeNotReady, "no host in the join list belongs to a running cluster, so after the takeover mysqld would stay down until a cluster is bootstrapped").

@@ -172,7 +172,8 @@ func (t *Takeover) askSource(ctx context.Context, s *mysqlctl.Server, served int
 		return coded.Failed("ask %s:%d whether its commits wait for replicas: %w", src.Host, src.Port, err)
 	}
 	t.needed = acks > 0 && replicas <= acks
-	if t.sourceVariables, err = f.Variables(ctx); err != nil {
+	t.sourceVariables, err = f.Variables(ctx)
+	if err != nil {
 		return coded.Failed("read the variables of %s:%d: %w", src.Host, src.Port, err)
 	}
 	return nil

@@ -66,7 +66,8 @@ func (u *Uninstall) inspect(ctx context.Context, dryRun bool) error {
 	if err := u.findUnit(ctx); err != nil {
 		return err
 	}
-	if u.Departure, err = local.Ask[api.Departure](ctx, &u.cfg, http.MethodPost, api.PathDeparture, api.AskDeparture{DryRun: dryRun}); err != nil {
+	u.Departure, err = local.Ask[api.Departure](ctx, &u.cfg, http.MethodPost, api.PathDeparture, api.AskDeparture{DryRun: dryRun})
+	if err != nil {
 		return cmp.Or(api.ReadError([]byte(err.Error())), coded.Failed("ask the agent for mysqld's settings: %w", err).WithHint("if ha was upgraded: systemctl restart ha"))
 	}
 	u.relocate()

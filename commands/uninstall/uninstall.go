@@ -61,7 +61,8 @@ func Open(path string) (u *Uninstall, err error) {
 	if u.retired {
 		path += retiredSuffix
 	}
-	if u.cfg, err = config.LoadWithEnvironment(path); err != nil {
+	u.cfg, err = config.LoadWithEnvironment(path)
+	if err != nil {
 		return nil, err
 	}
 	u.cfg.SetDefaults()

@@ -45,7 +45,8 @@ func ReadLogin(file string) (Login, error) {
 	}
 	mode := strings.ToUpper(o["ssl_mode"])
 	known := false
-	if l.TLS, known = tlsModes[mode]; !known {
+	l.TLS, known = tlsModes[mode]
+	if !known {
 		return l, coded.Usage("--login: ssl-mode=%s in %s is not supported", mode, file).WithHint("Use DISABLED, PREFERRED or REQUIRED for the drill.")
 	}
 	return l, nil

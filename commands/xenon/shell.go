@@ -101,7 +101,8 @@ func (l *shellLine) add(stmt *syntax.Stmt, join string, nested bool) {
 		return true
 	})
 	s.nested = s.nested || len(bodies) > 0 || substitutes(stmt)
-	if s.kind = s.classify(); opaque && !s.managesAddress() {
+	s.kind = s.classify()
+	if opaque && !s.managesAddress() {
 		s.kind = otherWork
 	}
 	for _, w := range s.words {

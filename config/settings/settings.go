@@ -63,7 +63,8 @@ var ErrOtherSecret = errors.New("the stored credentials were encrypted with anot
 // Seal replaces the section's credentials.
 func (s *Section) Seal(secrets wire.Secrets, credentials any) error {
 	plain, err := json.Marshal(credentials)
-	if s.Sealed = nil; err != nil || string(plain) == "null" {
+	s.Sealed = nil
+	if err != nil || string(plain) == "null" {
 		return err
 	}
 	for _, c := range ciphers(secrets) {

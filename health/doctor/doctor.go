@@ -62,7 +62,8 @@ func applyFixes(ctx context.Context, node string, found []finding, fix bool) []a
 		t := api.Finding{Code: f.code, Text: f.text, Do: cmp.Or(f.do, codes.Do(f.code, node)), Advisory: f.advisory}
 		if fix && f.fix != nil {
 			done, err := f.fix(ctx)
-			if t.Fixed = done; err != nil {
+			t.Fixed = done
+			if err != nil {
 				t.Fixed, t.NotFixed = "", err.Error()
 			}
 		}

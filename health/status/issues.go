@@ -315,7 +315,8 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		b.advisedIssue(api.Info, coded.CodeLeaving, m.Name, next, "%s is leaving the cluster", m.Name)
 	}
 	if m.Maintained() {
-		if b.maintenanceIssue(m); m.ID != b.State.Primary {
+		b.maintenanceIssue(m)
+		if m.ID != b.State.Primary {
 			return
 		}
 	}

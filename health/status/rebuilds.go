@@ -35,7 +35,8 @@ func RebuildsOf(s *raftfsm.State, v *raftfsm.View, doing, self string, now time.
 			}
 		case requested:
 			st.Copying, st.Request, st.By, st.Phase, st.Tries = w.Copying, w.Index, w.By, api.PhaseWaiting, m.RebuildsFailed
-			if st.Doing = "a donor"; v.Subject == m.ID {
+			st.Doing = "a donor"
+			if v.Subject == m.ID {
 				st.Doing = doing
 			}
 			if w.Failed != "" {

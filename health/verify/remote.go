@@ -59,7 +59,8 @@ func definitions(ctx context.Context, r *compare.Reader, q api.AskData) (note ap
 		}
 	}
 	if q.Schema == "*" {
-		if note.Definitions, err = r.Schemas(ctx); err == nil {
+		note.Definitions, err = r.Schemas(ctx)
+		if err == nil {
 			note.SharedSchema, err = r.SharedSchema(ctx)
 		}
 		note.Directories = r.Directories(note.Definitions)

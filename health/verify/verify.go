@@ -80,7 +80,8 @@ func (c *Comparer) Run(ctx context.Context) (api.VerifyResult, error) {
 		c.Share = 0.5
 	}
 	var err error
-	if c.r, err = c.Own.Reader(ctx); err != nil {
+	c.r, err = c.Own.Reader(ctx)
+	if err != nil {
 		return c.result, err
 	}
 	defer func() { c.r.Close() }()
@@ -420,7 +421,8 @@ func (c *Comparer) compareLocked(ctx context.Context, t compare.Table, g compare
 			if len(left) == 0 {
 				return nil
 			}
-			if seen++; seen < 2 {
+			seen++
+			if seen < 2 {
 				with = left
 				continue
 			}

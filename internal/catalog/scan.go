@@ -287,12 +287,14 @@ func (s *scanner) statement(word string) {
 }
 
 func (s *scanner) declaration() {
-	if s.advance(); s.next.Is("HANDLER") {
+	s.advance()
+	if s.next.Is("HANDLER") {
 		s.advance() // a statement follows
 		s.ranStatement, s.handlerAt = true, len(s.scopes)
 		return
 	}
-	if s.verb = "declare"; s.next.Is("CURSOR", "CONDITION") {
+	s.verb = "declare"
+	if s.next.Is("CURSOR", "CONDITION") {
 		return
 	}
 	for s.declare(); s.next.Is(","); s.declare() {

@@ -76,7 +76,8 @@ func sundayAsZero(text string) string {
 		if !ok || err != nil || step < 1 {
 			continue // leave this value for the cron library to accept or reject
 		}
-		if days[i] = fromText + "-6/" + strconv.Itoa(step); (7-from)%step == 0 {
+		days[i] = fromText + "-6/" + strconv.Itoa(step)
+		if (7-from)%step == 0 {
 			days[i] += ",0"
 		}
 	}

@@ -28,7 +28,8 @@ func Parse(text string) (int64, error) {
 		}
 	}
 	n, err := strconv.ParseFloat(strings.TrimSpace(word), 64)
-	if n *= float64(unit); err != nil || !(n >= 0 && n < 1<<62) {
+	n *= float64(unit)
+	if err != nil || !(n >= 0 && n < 1<<62) {
 		return 0, fmt.Errorf("%q is not a size like 50MB or 2GiB", text)
 	}
 	return int64(n), nil

@@ -140,7 +140,8 @@ func (l *Lexer) word() {
 	for ; end < len(l.sql) && isWordByte(l.sql[end]); end++ {
 		bits |= l.sql[end]
 	}
-	if l.pos = end; isDigit(l.sql[start]) {
+	l.pos = end
+	if isDigit(l.sql[start]) {
 		l.pos = l.numberEnd(start, end)
 	}
 	if text := l.sql[start:end]; bits >= utf8.RuneSelf {
@@ -216,7 +217,8 @@ func (l *Lexer) skipSpace() {
 			}
 			l.inConditional, l.SawConditional = true, true
 		case l.at("/*"):
-			if l.pos += 2; !l.skipPast("*/") {
+			l.pos += 2
+			if !l.skipPast("*/") {
 				l.Unsure = true
 			}
 		case l.inConditional && l.at("*/"):

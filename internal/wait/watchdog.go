@@ -47,7 +47,8 @@ func (w *Watchdog) Observe(progressed bool) {
 // Poll asks for progress until the work ends. It counts its calls, so that a pause of the whole host is not a stall.
 func (w *Watchdog) Poll(every time.Duration, progressed func() bool) {
 	for idle := time.Duration(0); Sleep(w.ctx, every); {
-		if idle += every; progressed() {
+		idle += every
+		if progressed() {
 			idle = 0
 		} else if idle >= w.limit {
 			w.cancel(w.stalled)

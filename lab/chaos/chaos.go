@@ -56,7 +56,8 @@ func newChaos(ctx context.Context, l layout, seed uint64, mysqld, keep string) (
 	c := &chaos{layout: l, seed: seed, rand: rand.New(rand.NewPCG(seed, 2)), dir: keep, kept: keep != "", stop: func() {}}
 	var err error
 	if c.dir == "" {
-		if c.dir, err = lab.Scratch(); err != nil {
+		c.dir, err = lab.Scratch()
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -74,7 +75,8 @@ func newChaos(ctx context.Context, l layout, seed uint64, mysqld, keep string) (
 
 // begin starts the clients: the scene's, and those of the hot rows.
 func (c *chaos) begin(ctx context.Context) (err error) {
-	if c.scene, err = c.lab.NewScene(ctx); err != nil {
+	c.scene, err = c.lab.NewScene(ctx)
+	if err != nil {
 		return err
 	}
 	if err := c.scene.AwaitSettings(ctx); err != nil {

@@ -258,7 +258,8 @@ func sequence(seed uint64, faults []fault) func() step {
 		b := &faults[alone[0]]
 		alone = alone[1:]
 		s := step{first: b, lasts: span(b.lasts)}
-		if steps++; steps > len(first) && r.IntN(5) < 2 {
+		steps++
+		if steps > len(first) && r.IntN(5) < 2 {
 			s.second = other(b, faults, r)
 			s.after = time.Duration(r.Int64N(int64(s.lasts)))
 			s.secondLasts = span(s.second.lasts)

@@ -40,12 +40,14 @@ func (c *cluster) start(ctx context.Context, r *run, engine string) error {
 	if err != nil {
 		return err
 	}
-	if c.Sandbox, _, err = sandbox.Up(ctx, o); err != nil {
+	c.Sandbox, _, err = sandbox.Up(ctx, o)
+	if err != nil {
 		return err
 	}
 	c.servers = map[string]server{}
 	for _, n := range c.Nodes {
-		if c.servers[n.Name], err = connect(c.socket(n.Name)); err != nil {
+		c.servers[n.Name], err = connect(c.socket(n.Name))
+		if err != nil {
 			return err
 		}
 	}

@@ -167,10 +167,12 @@ func (c *control) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if c.source, err = c.startServer(ctx, "1", "--bind-address="+host); err != nil {
+	c.source, err = c.startServer(ctx, "1", "--bind-address="+host)
+	if err != nil {
 		return err
 	}
-	if c.replica, err = c.startServer(ctx, "2", "--skip-networking"); err != nil {
+	c.replica, err = c.startServer(ctx, "2", "--skip-networking")
+	if err != nil {
 		return err
 	}
 	for _, s := range []server{c.source, c.replica} {

@@ -95,13 +95,16 @@ func (c *cluster) blockApplier(ctx context.Context, node string) (*blockedReplic
 	if err != nil {
 		return nil, err
 	}
-	if r.pid, err = strconv.Atoi(strings.TrimSpace(string(text))); err != nil {
+	r.pid, err = strconv.Atoi(strings.TrimSpace(string(text)))
+	if err != nil {
 		return nil, err
 	}
-	if r.sizes, err = fileSizes(r.pattern); err != nil {
+	r.sizes, err = fileSizes(r.pattern)
+	if err != nil {
 		return nil, err
 	}
-	if r.lock, err = r.server.Conn(ctx); err != nil {
+	r.lock, err = r.server.Conn(ctx)
+	if err != nil {
 		return nil, err
 	}
 	if _, err := r.lock.ExecContext(ctx, "FLUSH TABLES WITH READ LOCK"); err != nil {

@@ -51,7 +51,8 @@ func newRun(ctx context.Context, o options, scratch string) (*run, error) {
 	r.cache = filepath.Join(o.out, r.server, "direct")
 	r.dir = filepath.Join(o.out, r.server, fmt.Sprint("seed-", o.seed))
 	for _, path := range []*string{&r.client, &r.suite, &r.dir, &r.ha} {
-		if *path, err = filepath.Abs(*path); err != nil {
+		*path, err = filepath.Abs(*path)
+		if err != nil {
 			return nil, err
 		}
 	}

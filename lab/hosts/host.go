@@ -67,7 +67,8 @@ func (n *Network) Start(name, addr string, init *exec.Cmd, deathSignal syscall.S
 		return nil, err
 	}
 	h.init = init.Process
-	if h.file, err = os.Open(fmt.Sprintf("/proc/%d/ns/net", h.PID())); err == nil {
+	h.file, err = os.Open(fmt.Sprintf("/proc/%d/ns/net", h.PID()))
+	if err == nil {
 		err = n.plug(h.Endpoint)
 	}
 	if err != nil {

@@ -44,13 +44,15 @@ func NewCgroup() (*Cgroup, error) {
 	}
 	g := &Cgroup{remover: exec.Command("bash", "-c", removeScript, "remove-cgroup", dir)}
 	g.remover.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // it must survive Ctrl-C
-	if g.release, err = g.remover.StdinPipe(); err == nil {
+	g.release, err = g.remover.StdinPipe()
+	if err == nil {
 		err = g.remover.Start()
 	}
 	if err != nil {
 		return nil, errors.Join(err, os.Remove(dir))
 	}
-	if g.File, err = os.Open(dir); err != nil {
+	g.File, err = os.Open(dir)
+	if err != nil {
 		return nil, errors.Join(err, g.release.Close(), g.remover.Wait())
 	}
 	return g, nil

@@ -125,7 +125,8 @@ func Roam(ctx context.Context, servers []Server, writers int, pace time.Duration
 	dbs := make([]*sql.DB, len(servers))
 	for i, s := range servers {
 		var err error
-		if dbs[i], err = sql.Open("mysql", s.DSN); err != nil {
+		dbs[i], err = sql.Open("mysql", s.DSN)
+		if err != nil {
 			stop()
 			return nil, err
 		}

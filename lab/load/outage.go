@@ -34,7 +34,8 @@ func Outage(ctx context.Context, l *Load, old string, strike func() error) (Take
 	wctx, cancel := context.WithTimeout(ctx, ackTimeout)
 	defer cancel()
 	var err error
-	if f.First, err = l.AwaitOther(wctx, old, at); err != nil {
+	f.First, err = l.AwaitOther(wctx, old, at)
+	if err != nil {
 		if ctx.Err() == nil {
 			err = fmt.Errorf("%w by another server than %s", ErrNoAck, old)
 		}

@@ -55,7 +55,8 @@ func up(ctx context.Context, binary string, o sandbox.Options, settings string) 
 	}
 	st := &Stage{Dir: dir}
 	if o.DefaultsFile == "" {
-		if o.DefaultsFile, err = mycnf.Write(dir, settings); err != nil {
+		o.DefaultsFile, err = mycnf.Write(dir, settings)
+		if err != nil {
 			st.Down()
 			return nil, err
 		}
@@ -75,7 +76,8 @@ func up(ctx context.Context, binary string, o sandbox.Options, settings string) 
 		st.Down()
 		return nil, fmt.Errorf("sandbox up: %w", err)
 	}
-	if st.Flavor, err = sandbox.FlavorOf(ctx, st.Mysqld); err != nil {
+	st.Flavor, err = sandbox.FlavorOf(ctx, st.Mysqld)
+	if err != nil {
 		st.Down()
 		return nil, err
 	}

@@ -104,7 +104,8 @@ func (p *prober) query(ctx context.Context, node string) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.executed, err = gtid.Parse(executed); err != nil {
+	s.executed, err = gtid.Parse(executed)
+	if err != nil {
 		return nil, err
 	}
 	if !s.readOnly {
@@ -123,7 +124,8 @@ func (s *server) withSemiSync(ctx context.Context, db *sql.DB) (*server, error) 
 		case "Rpl_semi_sync_source_status":
 			s.semiSync = v["Value"] == "ON"
 		case "Rpl_semi_sync_source_clients":
-			if s.semiSyncClients, err = strconv.Atoi(v["Value"]); err != nil {
+			s.semiSyncClients, err = strconv.Atoi(v["Value"])
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -60,7 +60,8 @@ func run(ctx context.Context) error {
 	fmt.Println("\nEnter each in a terminal of its own, as root:")
 	for i := 1; i <= hostCount; i++ {
 		config := hostConfig(i, ha, mysqld)
-		if config.Dir, err = os.MkdirTemp(dir, config.Name); err != nil {
+		config.Dir, err = os.MkdirTemp(dir, config.Name)
+		if err != nil {
 			return err
 		}
 		h, err := n.Boot(ctx, config)

@@ -41,10 +41,12 @@ func run(ctx context.Context, o lab.Options) error {
 	if err != nil {
 		return err
 	}
-	if o.Mysqld, err = sandbox.FindMysqld("", here); err != nil {
+	o.Mysqld, err = sandbox.FindMysqld("", here)
+	if err != nil {
 		return err
 	}
-	if o.Dir, err = lab.Scratch(); err != nil {
+	o.Dir, err = lab.Scratch()
+	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(o.Dir)

@@ -43,7 +43,8 @@ func ReadAuthors(files []*io.SectionReader, tail int64) (Authors, error) {
 	for _, f := range files {
 		if skip < f.Size() {
 			if err := s.readFile(newReader(f, f.Size()), skip); err != nil {
-				if s.open = nil; !errors.Is(err, errTorn) {
+				s.open = nil
+				if !errors.Is(err, errTorn) {
 					failed = err
 				}
 			}
@@ -129,7 +130,8 @@ func (d domainStart) connection(raw []byte) uint32 {
 		at += 8
 	}
 	if d.flags&flagXA != 0 {
-		if at += xidHead; at <= len(raw) {
+		at += xidHead
+		if at <= len(raw) {
 			at += int(raw[at-2]) + int(raw[at-1])
 		}
 	}
@@ -165,10 +167,12 @@ func (s *authorScan) add(r *binlogReader, e event) error {
 	} else if err := r.eachCompressed(e, t.see); err != nil {
 		return err
 	}
-	if t.left -= e.size; t.domain == nil && t.left != 0 || t.domain != nil && !t.domain.endsWith(raw, r.checksums) {
+	t.left -= e.size
+	if t.domain == nil && t.left != 0 || t.domain != nil && !t.domain.endsWith(raw, r.checksums) {
 		return nil
 	}
-	if s.open = nil; t.connection != 0 {
+	s.open = nil
+	if t.connection != 0 {
 		s.known.addText(t.UUID, t.Tag, t.Number, t.Number)
 		s.found[t.connection] = append(s.found[t.connection], t.Authored)
 	}

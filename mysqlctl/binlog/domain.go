@@ -192,7 +192,8 @@ func (r *binlogReader) domainTransaction(e event) (transaction, error) {
 			return t, errAbandoned
 		}
 		raw, err := r.peek(e)
-		if t.end = e.end(); err != nil || start.endsWith(raw, r.checksums) {
+		t.end = e.end()
+		if err != nil || start.endsWith(raw, r.checksums) {
 			return t, err
 		}
 	}

@@ -55,7 +55,8 @@ func (r *binlogReader) eachCompressed(e event, each func(start []byte)) (err err
 	case replication.ZSTD:
 		p := &r.payload
 		if p.zstd == nil {
-			if p.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true)); err != nil {
+			p.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
+			if err != nil {
 				return err
 			}
 		}

@@ -261,7 +261,8 @@ func (r *binlogReader) readPrevious(e event, decode func(body []byte) error) err
 	if err := decode(body); err != nil {
 		return err
 	}
-	if r.previous, err = r.gtids.set(); err != nil {
+	r.previous, err = r.gtids.set()
+	if err != nil {
 		return err
 	}
 	r.begun, r.head = true, e.end()
@@ -316,7 +317,8 @@ func (r *binlogReader) uuidTransaction(e event) (transaction, error) {
 	}
 	t := transaction{sid: bytes.Clone(g.SID), tag: g.Tag.String(), number: uint64(g.GNO), off: e.off, end: e.off + int64(g.TransactionLength), at: commitTime(g)}
 	if g.TransactionLength == 0 { // MySQL 5.7 does not log the length
-		if t.end, err = r.findEnd(e.end()); err != nil {
+		t.end, err = r.findEnd(e.end())
+		if err != nil {
 			return t, err
 		}
 	}

@@ -206,7 +206,8 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 		if _, err := r.verify(t.off, t.end); err != nil {
 			return err
 		}
-		if *last = t.at; t.domain != nil {
+		*last = t.at
+		if t.domain != nil {
 			set.addThrough(t.domain.id)
 			if !before.Has(t.domain.id.Parts()) { // MariaDB's applier does not skip what it has executed
 				spans = appendSpan(spans, span{t.off, t.end})
@@ -220,7 +221,8 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 			if err != nil {
 				return err
 			}
-			if begun[uuid] = !only; only {
+			begun[uuid] = !only
+			if only {
 				fills.add(t.sid, t.tag, t.number, t.number)
 			}
 		}
@@ -247,10 +249,12 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 	if gap := r.previous.Beyond(before); !gap.IsEmpty() {
 		return Copied{}, fmt.Errorf("%w before it: %s", ErrGap, gap)
 	}
-	if c.Filled, err = fills.set(); err != nil {
+	c.Filled, err = fills.set()
+	if err != nil {
 		return Copied{}, err
 	}
-	if c.Found, err = set.set(); err != nil || have.Contains(c.Found) {
+	c.Found, err = set.set()
+	if err != nil || have.Contains(c.Found) {
 		return c, err
 	}
 	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)

@@ -100,7 +100,8 @@ func ReadRollback(ctx context.Context, files []string, keep gtid.Set, inMemory f
 			return Rollback{}, err
 		}
 		for _, doubted := range slices.Backward(e.doubted) {
-			if groups++; crashed && groups <= unfinishedGroups {
+			groups++
+			if crashed && groups <= unfinishedGroups {
 				all.Unfinished = all.Unfinished.Union(doubted)
 			}
 		}
@@ -195,7 +196,8 @@ func (e *logEnd) add(t transaction, keep gtid.Set) error {
 	if why != "" && e.refused == nil {
 		e.refused = fmt.Errorf("%s %s, so crash recovery would not roll it back", t, why)
 	}
-	if e.count++; e.count == 1 {
+	e.count++
+	if e.count == 1 {
 		e.offset = t.off
 	}
 	e.lacking.add(t.sid, t.tag, t.number, t.number)

@@ -82,7 +82,8 @@ func (s *Sequence) Each(visit func(first Event, body int64) error, end func(size
 		} else if err != nil {
 			return incomplete(err)
 		}
-		if s.err = s.readHeader(); s.nextPiece() && s.wanted {
+		s.err = s.readHeader()
+		if s.nextPiece() && s.wanted {
 			if err := visit(s.piece, s.event.size-s.overhead()); err != nil && s.err == nil {
 				return err
 			}
@@ -192,7 +193,8 @@ func (s *Sequence) nextPiece() bool {
 		return false
 	}
 	raw, err := s.in.Peek(int(min(s.left, pieceSize)))
-	if s.err = incomplete(err); err == nil {
+	s.err = incomplete(err)
+	if err == nil {
 		_, _ = s.in.Discard(len(raw)) // the bytes stay valid until the next Peek
 		s.err = s.decode(Piece{Raw: raw, First: s.left == s.event.size, Last: s.left <= pieceSize})
 		s.left -= int64(len(raw))
@@ -207,7 +209,8 @@ func (s *Sequence) decode(p Piece) (err error) {
 		}
 	}()
 	inside := s.events.current.open
-	if s.piece, s.wanted, err = s.events.Read(p); err == nil && s.events.checksums && (!s.wanted || s.piece.Idle) {
+	s.piece, s.wanted, err = s.events.Read(p)
+	if err == nil && s.events.checksums && (!s.wanted || s.piece.Idle) {
 		err = s.events.check(p) // the Decoder skips these events, because a source makes up some of them
 	}
 	switch b := s.piece.Begins; {
@@ -219,11 +222,13 @@ func (s *Sequence) decode(p Piece) (err error) {
 	case b != nil && !s.events.current.open:
 		return errors.New("the transaction has no length: the log was written before MySQL 8.0")
 	case b != nil:
-		if s.begun = b; s.Head.First.IsZero() {
+		s.begun = b
+		if s.Head.First.IsZero() {
 			s.Head.First = b.At
 		}
 	case s.opening != nil && (s.piece.Format || s.listsEarlier()):
-		if s.opening = append(s.opening, p.Raw...); s.listsEarlier() && p.Last {
+		s.opening = append(s.opening, p.Raw...)
+		if s.listsEarlier() && p.Last {
 			s.Head, err = ReadHead(bytes.NewReader(s.opening), false)
 			s.opening = nil
 		}

@@ -203,7 +203,8 @@ type splitter struct {
 func (t *splitter) Write(b []byte) (int, error) {
 	n := len(b)
 	if !t.begun {
-		if b, t.err = t.begin(b); t.err != nil || !t.begun {
+		b, t.err = t.begin(b)
+		if t.err != nil || !t.begun {
 			return n, t.err
 		}
 	}
@@ -224,7 +225,8 @@ func (t *splitter) Write(b []byte) (int, error) {
 		p := Piece{Raw: t.buf, First: t.first, Last: t.left == 0}
 		p.NeedsAck = p.Last && t.needsAck
 		t.buf, t.first = nil, false
-		if t.err = t.handle(p); t.err != nil {
+		t.err = t.handle(p)
+		if t.err != nil {
 			return 0, t.err
 		}
 	}

@@ -83,7 +83,8 @@ func findTail(ctx context.Context, file io.ReaderAt, size int64, keep gtid.Set, 
 		return Tail{}, fmt.Errorf("%w: the bytes at offset %d are not a transaction", ErrUnreadable, r.torn)
 	}
 	var err error
-	if t.Lacking, err = lacking.set(); err != nil {
+	t.Lacking, err = lacking.set()
+	if err != nil {
 		return Tail{}, err
 	}
 	t.Begun, t.Head, t.Torn, t.Databases = true, r.head, r.torn > 0, r.databases

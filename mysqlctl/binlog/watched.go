@@ -32,7 +32,8 @@ func Unchanged(was, now fs.FileInfo) bool {
 // Touched reports whether another program has changed the log since the last call, or has removed or replaced it.
 func (l *Writer) Touched() bool {
 	f := l.file
-	if f.compare(os.Stat(f.Name())); !f.touched {
+	f.compare(os.Stat(f.Name()))
+	if !f.touched {
 		return false
 	}
 	f.touched = false

@@ -52,7 +52,8 @@ func Connect(ctx context.Context, src flavor.Source) (*Server, error) {
 	}
 	s := &Server{src: src, db: sql.OpenDB(connector)}
 	s.db.SetMaxIdleConns(-1) // closing a session must release its locks
-	if s.conn, err = s.db.Conn(ctx); err == nil {
+	s.conn, err = s.db.Conn(ctx)
+	if err == nil {
 		var version string
 		if err = s.conn.QueryRowContext(ctx, "SELECT VERSION()").Scan(&version); err == nil {
 			s.flavor, err = detect.ForVersion(version)

@@ -107,7 +107,8 @@ func scanText(rows *sql.Rows, null string, f func([]string)) error {
 		}
 		v := make([]string, len(values))
 		for i := range values {
-			if v[i] = values[i].String; !values[i].Valid {
+			v[i] = values[i].String
+			if !values[i].Valid {
 				v[i] = null
 			}
 		}

@@ -84,7 +84,8 @@ func open(s *Store, durable Extent) (*Store, error) {
 		return nil, errors.Join(err, s.Close())
 	}
 	for _, n := range numbers {
-		if s.watchFile(n, false); !s.compress {
+		s.watchFile(n, false)
+		if !s.compress {
 			continue
 		}
 		if err := s.compressFile(n); err != nil {

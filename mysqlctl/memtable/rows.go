@@ -48,7 +48,8 @@ func ReadRows(ctx context.Context, r *compare.Reader, also []Table) (Refill, err
 			return out, err
 		}
 	}
-	if out.At, err = r.Executed(ctx); err != nil {
+	out.At, err = r.Executed(ctx)
+	if err != nil {
 		return out, err
 	}
 	size := 0
@@ -128,7 +129,8 @@ func readTable(ctx context.Context, r *compare.Reader, t *Table, size int) (int,
 	}
 	err = r.Rows(ctx, func(v []string) {
 		t.Rows++
-		if size += len(v[0]); size > maxRefillBytes {
+		size += len(v[0])
+		if size > maxRefillBytes {
 			return
 		}
 		row := v[0]

@@ -49,7 +49,8 @@ func find(key string, local func(string) (*user.User, error)) (User, error) {
 
 func parse(name, uid, gid string) (u User, err error) {
 	u.Name = name
-	if u.UID, err = strconv.Atoi(uid); err == nil {
+	u.UID, err = strconv.Atoi(uid)
+	if err == nil {
 		u.GID, err = strconv.Atoi(gid)
 	}
 	if err != nil {

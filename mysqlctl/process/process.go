@@ -47,7 +47,8 @@ func Watch(pid int, child *exec.Cmd) (*Process, error) {
 	if state == 'Z' && child == nil {
 		return nil, os.ErrProcessDone
 	}
-	if p.fd, err = openPidfd(pid, 0); err != nil {
+	p.fd, err = openPidfd(pid, 0)
+	if err != nil {
 		return nil, fmt.Errorf("pidfd of %d: %w", pid, err)
 	}
 	if now, _, err := procStat(pid); err != nil || now != start {

@@ -36,7 +36,8 @@ func (f *memoryFilter) start(ctx context.Context) error {
 	}
 	fl := f.applier.Flavor()
 	start := []string{fl.StartReplica(flavor.ApplierThread)}
-	if f.serial = len(tables) > 0; f.serial {
+	f.serial = len(tables) > 0
+	if f.serial {
 		start = fl.StartSerialReplay(f.end)
 	}
 	return f.run(ctx, append(fl.Replay(relayName(1)), start...))
@@ -62,7 +63,8 @@ func (f *memoryFilter) resume(ctx context.Context) error {
 		return err
 	case failed != nil:
 		f.ignored = append(f.ignored, *failed)
-		if f.end, err = f.nextStatement(ctx, st.Executed); err != nil {
+		f.end, err = f.nextStatement(ctx, st.Executed)
+		if err != nil {
 			return err
 		}
 	case f.end.GTID != "" && st.Replica != nil && st.Replica.SQLError.Number == 0:

@@ -97,7 +97,8 @@ func (m *memoryTracker) follow(id string, f summary.Flow) {
 		case f.Engine == "MEMORY", f.Engine == "HEAP":
 			m.incomplete[name] = incomplete || source >= 0
 		case f.Engine != "" && c.Kind == summary.Alter:
-			if delete(m.incomplete, name); incomplete {
+			delete(m.incomplete, name)
+			if incomplete {
 				m.lose(MemoryLoss{id, name, name})
 			}
 		case source >= 0 && inMemory:

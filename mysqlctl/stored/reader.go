@@ -44,7 +44,8 @@ func NewReader(fl flavor.Catalog) *Reader {
 // is slow to read may be left for a later call. q must always use the same session within a call.
 func (r *Reader) Read(ctx context.Context, q flavor.Querier, complete bool) (_ Reading, err error) {
 	now := activity{at: time.Now()}
-	if now.counts, err = flavor.DDLCounts(ctx, q); err != nil {
+	now.counts, err = flavor.DDLCounts(ctx, q)
+	if err != nil {
 		return Reading{}, err
 	}
 	running := sync.OnceValues(func() ([]string, error) { return flavor.RunningDDL(ctx, q) })
@@ -56,7 +57,8 @@ func (r *Reader) Read(ctx context.Context, q flavor.Querier, complete bool) (_ R
 		if !complete && now.at.Before(l.pausedUntil) {
 			continue
 		}
-		if now.running, err = running(); err != nil {
+		now.running, err = running()
+		if err != nil {
 			return Reading{}, err
 		}
 		if complete || l.counted(now) || l.last.endedBefore(now) {

@@ -428,7 +428,8 @@ func (t *task) carryOut() {
 			m.fetchAgentLog()
 			t.wait(30000, func() bool { return m.usable() && len(m.relay) == 0 || m.applierFails() }, func() {
 				t.position(true)
-				if t.ans.ApplierError = m.flavor.applierError(); t.ans.ApplierError != "" {
+				t.ans.ApplierError = m.flavor.applierError()
+				if t.ans.ApplierError != "" {
 					t.fail(coded.CodeFailed, "applier: "+t.ans.ApplierError)
 					return
 				}
@@ -716,7 +717,8 @@ func (t *task) sealGently() {
 func (t *task) sealReplica() {
 	a, m := t.a, t.a.md
 	t.ensureUp(func() {
-		if m.noticeRemoval(); m.lostLog() {
+		m.noticeRemoval()
+		if m.lostLog() {
 			t.fail(coded.CodeLogLost, "what the agent has acknowledged cannot be read")
 			return
 		}

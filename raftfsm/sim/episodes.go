@@ -135,7 +135,8 @@ func Generate(seed uint64, profile string, flavor Flavor) (Schedule, string) {
 	for g.t = g.span(1, 1500); total > 0 && g.t < g.s.For; g.t += g.span(min(50, p.gap), p.gap) {
 		pick := g.rng.IntN(total)
 		for _, k := range episodeOrder {
-			if pick -= p.mix[k]; pick < 0 {
+			pick -= p.mix[k]
+			if pick < 0 {
 				episodes[k](g)
 				break
 			}

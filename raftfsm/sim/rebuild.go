@@ -46,7 +46,8 @@ func (t *task) rebuild() {
 			return
 		}
 		if open, known := d.accounts[a.id]; !open {
-			if r.Err, r.Code = "access denied", coded.CodeDenied; known {
+			r.Err, r.Code = "access denied", coded.CodeDenied
+			if known {
 				r.Err, r.Code = "account locked", coded.CodeLocked
 			}
 			return
@@ -91,7 +92,8 @@ func (a *Agent) swapIn(from raftfsm.NodeID) {
 	if a.old != nil {
 		a.retained = append(a.retained, a.old)
 	}
-	if a.old = old; w.Mutant("old-data-removed") {
+	a.old = old
+	if w.Mutant("old-data-removed") {
 		a.old = nil
 		w.checkDropped(old)
 	}

@@ -171,7 +171,8 @@ func ParseSchedule(text string) (Schedule, error) {
 }
 
 func parseEntry(f []string) (e Entry, err error) {
-	if e.At, err = strconv.ParseInt(f[0], 10, 64); err != nil {
+	e.At, err = strconv.ParseInt(f[0], 10, 64)
+	if err != nil {
 		return e, err
 	}
 	f = f[1:]
@@ -228,7 +229,8 @@ func (w *World) happened(kind, what string, id raftfsm.NodeID) {
 		if t.e.On != name && t.e.On != kind && t.e.On != name+":"+string(id) {
 			return false
 		}
-		if t.left--; t.left > 0 {
+		t.left--
+		if t.left > 0 {
 			return false
 		}
 		w.schedule(w.process("sim"), t.e.Delay, func() { w.do(t.e.Do, id) })

@@ -98,7 +98,8 @@ func (c *clients) setWilling(kind clientKind, willing bool) {
 	if !known && !willing && len(c.willing) >= maxKinds {
 		return
 	}
-	if c.willing[kind] = willing; willing == before || c.file == "" {
+	c.willing[kind] = willing
+	if willing == before || c.file == "" {
 		return
 	}
 	var kinds []clientKind

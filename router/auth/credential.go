@@ -119,10 +119,12 @@ func (v *Vault) endTrial(key trial) {
 // be called through [Credential.Try].
 func (c *Credential) LogIn(server *protocol.Conn, login protocol.Login, nonce []byte) ([]byte, error) {
 	e := Exchange{credential: &Credential{}}
-	if e.credential.secret = c.find(); e.credential.secret == nil {
+	e.credential.secret = c.find()
+	if e.credential.secret == nil {
 		return nil, ErrNotRepeatable
 	}
-	if login.Plugin = cachingSHA2; c.proof.plugin == native {
+	login.Plugin = cachingSHA2
+	if c.proof.plugin == native {
 		login.Plugin = native
 	}
 	login.Response = e.credential.secret.scramble(login.Plugin, nonce)

@@ -62,7 +62,8 @@ func (e *Exchange) LogIn(server *protocol.Conn, on Server, login protocol.Login)
 func (e *Exchange) ChangeUser(server *protocol.Conn, on Server, login protocol.Login, previous *Credential) ([]byte, error) {
 	e.credential.clientNonce = previous.clientNonce
 	// MariaDB's C library ignores a new challenge of mysql_native_password, so the router answers that one if it can.
-	if e.setProof(proof{native, previous.clientNonce, login.Response}); e.credential.secret == nil {
+	e.setProof(proof{native, previous.clientNonce, login.Response})
+	if e.credential.secret == nil {
 		e.setProof(proof{})
 	}
 	login.Plugin, login.Response = "ha_router", nil
@@ -169,7 +170,8 @@ func (e *Exchange) switchPlugin(server *protocol.Conn, request []byte, plugin st
 		if plugin == native {
 			c.clientNonce = nonce
 		}
-		if e.setProof(proof{plugin, nonce, response}); plugin != sha256 {
+		e.setProof(proof{plugin, nonce, response})
+		if plugin != sha256 {
 			server.WritePacket(response)
 			return nil
 		}

@@ -84,7 +84,8 @@ func (h *history) refuse(on Server, all []*history) {
 		if other != h && !other.precedes(h) {
 			continue
 		}
-		if other.at(on).refused = now; final {
+		other.at(on).refused = now
+		if final {
 			other.cluster.refused = now
 		}
 	}

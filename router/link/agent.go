@@ -85,7 +85,8 @@ func (a *agent) run(ctx context.Context, events chan<- event) {
 		messages := 0
 		err := a.exchange(ctx, func(m routing.FromAgent) {
 			deliver(event{FromAgent: m})
-			if messages++; messages == 2 && failures > 1 { // the first message may be refused
+			messages++
+			if messages == 2 && failures > 1 { // the first message may be refused
 				a.cfg.Log.Info("reconnected to the agent", "agent", a.addr)
 				failures = 1
 			}

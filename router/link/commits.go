@@ -74,7 +74,8 @@ func fitting(questions []routing.Question) int {
 	const otherFields = 400
 	size := 0
 	for i, q := range questions {
-		if size += otherFields + len(q.Before); size > questionBytes && i > 0 {
+		size += otherFields + len(q.Before)
+		if size > questionBytes && i > 0 {
 			return i
 		}
 	}

@@ -22,7 +22,8 @@ const replicaGrace = routing.Silence + 2*time.Second
 func (t *topology) routes(now time.Time) proxy.Routes {
 	r := proxy.Routes{Cluster: t.Cluster.ID}
 	p, why := t.primary()
-	if r.Why = why; why == "" {
+	r.Why = why
+	if why == "" {
 		m, _ := t.member(p.Node)
 		if s, err := t.server(m); err != nil {
 			r.Why = fmt.Sprintf("the router cannot verify the primary %s: %v", m.Name, err)

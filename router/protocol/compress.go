@@ -46,12 +46,14 @@ type compressedConn struct {
 
 func (c *compressedConn) Read(p []byte) (n int, err error) {
 	for len(c.unread) == 0 {
-		if c.unread, err = c.readBlock(); err != nil {
+		c.unread, err = c.readBlock()
+		if err != nil {
 			return 0, err
 		}
 	}
 	n = copy(p, c.unread)
-	if c.unread = c.unread[n:]; len(c.unread) == 0 {
+	c.unread = c.unread[n:]
+	if len(c.unread) == 0 {
 		c.unread = nil // releases the block
 	}
 	return n, nil

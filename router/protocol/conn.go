@@ -165,7 +165,8 @@ func (c *Conn) ReadPacket(limit int) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if total += length; total <= min(limit, bufferSize) {
+		total += length
+		if total <= min(limit, bufferSize) {
 			return c.take(length)
 		}
 		for left := length; left > 0; { // memory grows with the data that arrive, not with the announced length
@@ -173,7 +174,8 @@ func (c *Conn) ReadPacket(limit int) ([]byte, error) {
 			if err != nil {
 				return nil, err
 			}
-			if left -= len(data); total <= limit {
+			left -= len(data)
+			if total <= limit {
 				packet = append(packet, data...)
 			}
 		}
@@ -244,7 +246,8 @@ func (c *Conn) write(data []byte) {
 			c.out = buffers.Get().(*[bufferSize]byte)
 		}
 		n := copy(c.out[c.buffered:], data)
-		if data, c.buffered = data[n:], c.buffered+n; c.buffered == bufferSize {
+		data, c.buffered = data[n:], c.buffered+n
+		if c.buffered == bufferSize {
 			_ = c.Flush()
 		}
 	}

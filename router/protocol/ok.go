@@ -64,7 +64,8 @@ func usualReports(tracked []byte, hideGTIDs bool) []byte {
 	for d := (decoder{rest: tracked}); d.more(); {
 		report := d.rest
 		tracker := Tracker(d.fixed(1))
-		if d.counted(); tracker != TrackStateChange && tracker != TrackCharacteristics && tracker != TrackTransaction && (tracker != TrackGTID || !hideGTIDs) {
+		d.counted()
+		if tracker != TrackStateChange && tracker != TrackCharacteristics && tracker != TrackTransaction && (tracker != TrackGTID || !hideGTIDs) {
 			kept = append(kept, report[:len(report)-len(d.rest)]...)
 		}
 	}

@@ -191,7 +191,8 @@ func (r replyReader) end() error {
 	case len(packet) == 0:
 		return ErrMalformed
 	case packet[0] == mysql.ERR_HEADER:
-		if r.Err = ParseError(packet); r.ReadOnly && r.Err.Code == mysql.ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION {
+		r.Err = ParseError(packet)
+		if r.ReadOnly && r.Err.Code == mysql.ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION {
 			return ErrWrites
 		}
 		if r.client != nil {
@@ -207,13 +208,15 @@ func (r replyReader) end() error {
 	if err != nil {
 		return err
 	}
-	if r.RowCount = int64(ok.affectedRows); packet[0] == mysql.EOF_HEADER {
+	r.RowCount = int64(ok.affectedRows)
+	if packet[0] == mysql.EOF_HEADER {
 		r.RowCount = -1
 	}
 	if r.ReadOnly {
 		ok.status &^= mysql.SERVER_STATUS_IN_TRANS | statusReadOnly
 	}
-	if r.Status, r.HasStatus = ok.status, true; r.InTransaction {
+	r.Status, r.HasStatus = ok.status, true
+	if r.InTransaction {
 		ok.status |= mysql.SERVER_STATUS_IN_TRANS
 	}
 	le.PutUint16(packet[ok.statusAt:], ok.status)
@@ -337,7 +340,8 @@ func (r replyReader) prepared() error {
 	r.Statement = uint32(d.fixed(4))
 	columns, parameters := d.fixed(2), d.fixed(2)
 	d.bytes(1)
-	if r.Parameters, r.Warned = int(parameters), d.fixed(2) > 0; d.err != nil {
+	r.Parameters, r.Warned = int(parameters), d.fixed(2) > 0
+	if d.err != nil {
 		return d.err
 	}
 	if r.client != nil {

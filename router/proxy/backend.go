@@ -72,10 +72,12 @@ func (p *Proxy) dial(v *view, t target) (*backend, error) {
 	}
 	addr, peer := t.Address, conn.RemoteAddr()
 	b := &backend{target: t, cluster: v.Cluster, epoch: v.epoch, openedAt: clock(), reject: func() bool { return p.config.Names.Reject(addr, peer) }}
-	if b.socket, err = newSocket(conn, p.hangups, func() { wait.Signal(p.wakeMover) }); err != nil {
+	b.socket, err = newSocket(conn, p.hangups, func() { wait.Signal(p.wakeMover) })
+	if err != nil {
 		return nil, err
 	}
-	if b.conn = protocol.NewConn(b.socket); t.Address == v.primaryAddress {
+	b.conn = protocol.NewConn(b.socket)
+	if t.Address == v.primaryAddress {
 		b.tenure.Store(v.tenure)
 	} else {
 		b.socket.limitSilence(30 * time.Second) // no promotion ends the wait for a replica whose host is gone
@@ -129,7 +131,8 @@ func (b *backend) negotiate(login protocol.Login) (protocol.Login, error) {
 	if login.Capabilities&layout&^b.greeting.Capabilities != 0 || login.Extended&^b.greeting.Extended != 0 {
 		return login, fmt.Errorf("%w: %s lacks protocol features that the session uses", state.NotRestored, b.Name)
 	}
-	if b.conn.Capabilities = login.Capabilities; b.TLS == nil {
+	b.conn.Capabilities = login.Capabilities
+	if b.TLS == nil {
 		return login, nil
 	}
 	if b.greeting.Capabilities&mysql.CLIENT_SSL == 0 {
@@ -162,7 +165,8 @@ func (p *Proxy) connect(v *view, t target, a *account, schema string) (b *backen
 		}
 		return b.setUp(func() error {
 			login, err := b.negotiate(a.login)
-			if login.Schema = schema; err == nil {
+			login.Schema = schema
+			if err == nil {
 				ok, err = a.credential.LogIn(b.conn, login, b.greeting.Nonce)
 			}
 			return err

@@ -187,7 +187,8 @@ func (s *session) useStatement(packet []byte) error {
 	if packet[0] == mysql.COM_STMT_EXECUTE || packet[0] == protocol.ComStmtBulkExecute {
 		r = s.newRequest(packet, &st.Effects, true)
 	}
-	if r.statement = st; packet[0] == mysql.COM_STMT_CLOSE { // it has no answer, so the server need not be there
+	r.statement = st
+	if packet[0] == mysql.COM_STMT_CLOSE { // it has no answer, so the server need not be there
 		return s.forward(&r)
 	}
 	err := s.execute(&r)
@@ -224,7 +225,8 @@ func (s *session) otherCommand(packet []byte) error {
 		s.startTracking()
 	case mysql.COM_SET_OPTION:
 		a := *s.account.Load()
-		if a.login.Capabilities &^= mysql.CLIENT_MULTI_STATEMENTS; len(packet) > 1 && packet[1] == 0 {
+		a.login.Capabilities &^= mysql.CLIENT_MULTI_STATEMENTS
+		if len(packet) > 1 && packet[1] == 0 {
 			a.login.Capabilities |= mysql.CLIENT_MULTI_STATEMENTS
 		}
 		s.account.Store(&a)

@@ -46,7 +46,8 @@ func (p *Proxy) inspect(ctx context.Context, sessions []*session, limit int) {
 		case !s.state.NeedsInspection() || b.socket.gone.Load() || !s.account.Load().credential.Repeatable():
 		case len(due) >= limit && s.surveyed == s.inspection() && s.cleanAndIdle(): // a survey of thousands is slow too
 		default:
-			if due[s] = s.inspection(); s.state.NeedsSurvey() {
+			due[s] = s.inspection()
+			if s.state.NeedsSurvey() {
 				server, ids = b.Name, append(ids, b.greeting.ConnectionID)
 			}
 		}

@@ -33,13 +33,15 @@ type Proxy struct {
 func New(config Config) (*Proxy, error) {
 	p := &Proxy{config: config, wakeMover: make(chan struct{}, 1)}
 	var err error
-	if p.vault, err = auth.NewVault(config.Log); err != nil {
+	p.vault, err = auth.NewVault(config.Log)
+	if err != nil {
 		return nil, err
 	}
 	if config.ClientsFile != "" {
 		p.vault.RememberClients(config.ClientsFile)
 	}
-	if p.hangups, err = watchHangups(); err != nil {
+	p.hangups, err = watchHangups()
+	if err != nil {
 		return nil, err
 	}
 	p.routing.init(config.ReadFallback)

@@ -78,7 +78,8 @@ func (s *session) repeat(r *request, how state.Recovery) error {
 		return err
 	}
 	b := s.backend.Load()
-	if r.options.ReadOnly = how == state.RepeatReadOnly; r.options.ReadOnly {
+	r.options.ReadOnly = how == state.RepeatReadOnly
+	if r.options.ReadOnly {
 		if _, err := b.Do(protocol.Query("START TRANSACTION READ ONLY")); err != nil {
 			return err
 		}

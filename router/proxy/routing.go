@@ -119,7 +119,8 @@ func (r *routing) setRoutes(routes Routes) bool {
 func relist(old []target, servers []Server) (targets []target) {
 	for _, server := range servers {
 		t, known := findTarget(old, server.Address)
-		if t.Server = server; !known {
+		t.Server = server
+		if !known {
 			t.listed, t.unlist = context.WithCancel(context.Background())
 			t.distrust = new(atomic.Pointer[distrust])
 		}

@@ -127,7 +127,8 @@ func (s *session) work(step func() error) (ok bool) {
 		now := clock()
 		s.lastActive.Store(int64(now))
 		s.effects, s.arrivedOn = sqlscan.Effects{}, nil // an idle session keeps neither in memory
-		if s.refresh(); s.state.Unfinished() == "" {
+		s.refresh()
+		if s.state.Unfinished() == "" {
 			s.unfinishedSince = 0
 		} else if s.unfinishedSince == 0 {
 			s.unfinishedSince = now
@@ -164,7 +165,8 @@ func (s *session) guarded(step func() error) (err error) {
 func (s *session) countFailure(err error) state.Reason {
 	why, _ := errors.AsType[state.Reason](err)
 	if why != "" && !s.ended.Load() && s.account.Load() != nil {
-		if s.noteLostLock(); why == state.ValueLost && s.state.Lock().Named {
+		s.noteLostLock()
+		if why == state.ValueLost && s.state.Lock().Named {
 			s.closeJob()
 		}
 		s.proxy.countClosed(s, why, err)

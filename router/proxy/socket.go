@@ -29,7 +29,8 @@ func newSocket(conn net.Conn, h *hangups, onHangup func()) (s *socket, err error
 		return nil, fmt.Errorf("%T is not a socket", conn)
 	}
 	s = &socket{Conn: conn}
-	if s.raw, err = file.SyscallConn(); err != nil {
+	s.raw, err = file.SyscallConn()
+	if err != nil {
 		return nil, err
 	}
 	s.unwatch, err = h.watch(s.raw, func() {

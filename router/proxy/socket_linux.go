@@ -32,7 +32,8 @@ func (o *socketIO) attempt(fd uintptr) bool {
 
 func (s *socket) transfer(call uintptr, data []byte) (n int, err error) {
 	o := &s.io
-	if o.call, o.data = call, data; o.try == nil {
+	o.call, o.data = call, data
+	if o.try == nil {
 		o.try = o.attempt
 	}
 	if call == unix.SYS_RECVFROM {
@@ -40,7 +41,8 @@ func (s *socket) transfer(call uintptr, data []byte) (n int, err error) {
 	} else {
 		err = s.raw.Write(o.try)
 	}
-	switch o.data = nil; {
+	o.data = nil
+	switch {
 	case err != nil:
 	case o.errno != 0:
 		err = o.errno

@@ -38,11 +38,13 @@ func (s *scanner) expressions(previous sqllex.Token) {
 		} else if n.table {
 			s.useTable(&n)
 		}
-		if place.expected = false; n.before.Is("@@") {
+		place.expected = false
+		if n.before.Is("@@") {
 			s.Flags |= systemVariables[string(t.Upper(&buffer))]
 		} else if t.Kind == sqllex.Word && t.Text[0] > '9' {
 			keyword := t.Upper(&buffer)
-			if s.Flags |= keywordFlags(keyword, previous); !qualified {
+			s.Flags |= keywordFlags(keyword, previous)
+			if !qualified {
 				place.word(keyword)
 				s.flagIf(string(keyword) == "FROM" && s.kind == Read && place.depth == 0 && !s.Peek().Is("DUAL"), UsesTables)
 				s.noteWrite(keyword, previous)
@@ -109,7 +111,8 @@ func (s *scanner) call(n *name) {
 		return
 	}
 	s.useRoutine(n) // what is built into one server may be a stored function on another
-	if s.flagIf(!plain, Calls); n.parts > 1 {
+	s.flagIf(!plain, Calls)
+	if n.parts > 1 {
 		return
 	}
 	switch string(upper) {
@@ -163,7 +166,8 @@ func endsAfterCall(l sqllex.Lexer) bool {
 			depth--
 		}
 	}
-	if l.Accept("AS"); l.Peek().Kind != sqllex.Symbol {
+	l.Accept("AS")
+	if l.Peek().Kind != sqllex.Symbol {
 		l.Next()
 	}
 	return l.Accept(";", "")

@@ -112,7 +112,8 @@ func (p *tablePlace) symbol(c byte) {
 	switch c {
 	case '(':
 		p.depth++
-		if p.outside <<= 1; !p.expected {
+		p.outside <<= 1
+		if !p.expected {
 			p.outside |= 1
 		}
 	case ')':

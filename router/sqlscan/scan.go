@@ -37,11 +37,13 @@ func Scan(sql []byte, mode Mode) Effects {
 		}
 		earlier := s.Flags
 		s.writing = false
-		if s.kind = s.statement(first, s.Lexer); s.SawConditional && (s.kind != Setting || !s.endsInComment(first)) {
+		s.kind = s.statement(first, s.Lexer)
+		if s.SawConditional && (s.kind != Setting || !s.endsInComment(first)) {
 			s.kind = Other
 		}
 		s.expressions(first)
-		if s.statements++; s.statements == 1 {
+		s.statements++
+		if s.statements == 1 {
 			s.Kind, definition = s.kind, s.definitions > 0
 		} else {
 			s.Kind, definition = s.Kind.then(s.kind), definition && s.definitions == 1
@@ -126,7 +128,8 @@ func (s *scanner) statement(first sqllex.Token, l sqllex.Lexer) Kind {
 		s.Flags, s.writing = s.Flags|Inserts|UsesTables, true
 		return Write
 	case "LOAD":
-		if s.Flags, s.writing = s.Flags|Inserts|UsesTables, true; l.Accept("DATA", "XML") {
+		s.Flags, s.writing = s.Flags|Inserts|UsesTables, true
+		if l.Accept("DATA", "XML") {
 			return Batch
 		}
 	case "UPDATE", "DELETE":
@@ -230,7 +233,8 @@ func skipTo(l *sqllex.Lexer, words ...string) bool {
 
 // dynamicSQL notes the objects in the literal of PREPARE or EXECUTE IMMEDIATE.
 func (s *scanner) dynamicSQL(l *sqllex.Lexer) {
-	if s.dynamic = true; skipTo(l, "FROM", "IMMEDIATE") {
+	s.dynamic = true
+	if skipTo(l, "FROM", "IMMEDIATE") {
 		inner := Scan(l.Next().Text, s.mode)
 		s.Refs, s.Flags = append(s.Refs, inner.Refs...), s.Flags|inner.Flags&BindsToServer
 	}

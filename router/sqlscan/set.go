@@ -69,7 +69,8 @@ func (s *scanner) assignment(l *sqllex.Lexer, global *bool) bool {
 	assigns := session && t.Is("=", ":") && !name.Is("PASSWORD")
 	for depth := 0; !t.Is(";", "") && (depth > 0 || !t.Is(",")); t = l.Next() {
 		s.computes = s.computes || t.Is("(", "@", "@@", "?", "DEFAULT")
-		switch span.End = t.End; {
+		span.End = t.End
+		switch {
 		case t.Is("("):
 			depth++
 		case t.Is(")"):
@@ -82,7 +83,8 @@ func (s *scanner) assignment(l *sqllex.Lexer, global *bool) bool {
 	if assigns {
 		lower := strings.ToLower(string(name.Text))
 		s.Assigns = append(s.Assigns, lower)
-		if s.Defaults = slices.DeleteFunc(s.Defaults, func(other string) bool { return other == lower }); toDefault {
+		s.Defaults = slices.DeleteFunc(s.Defaults, func(other string) bool { return other == lower })
+		if toDefault {
 			s.Defaults = append(s.Defaults, lower)
 		}
 		s.flagIf(name.Is("autocommit"), SetsAutocommit)

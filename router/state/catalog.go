@@ -33,7 +33,8 @@ func (c *Catalog) Append(from catalog.Catalog) *Catalog {
 	if from.Err == "" {
 		next.traits = map[sqlscan.Ref]catalog.Traits{}
 		for _, o := range from.Objects {
-			if next.all |= o.OnRead | o.OnWrite; o.Routine {
+			next.all |= o.OnRead | o.OnWrite
+			if o.Routine {
 				next.traits[sqlscan.NewRef(sqlscan.Calling, o.Schema, o.Name)] |= o.OnRead | o.OnWrite
 				continue
 			}

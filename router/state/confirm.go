@@ -43,7 +43,8 @@ func (s *Session) recordSettings(e *sqlscan.Effects, r *protocol.Reply, reported
 	case !u.due && len(e.Assigns) == 1 && e.Has(sqlscan.SetsAutocommit) && slices.Equal(reported, []variable{{"autocommit", onOff(s.autocommit())}}):
 		return // the status confirms it
 	}
-	if u.due = true; e.Text == "" || r.Err != nil || e.Has(sqlscan.SetsNextTransaction) || len(u.statements) == maxReplayed {
+	u.due = true
+	if e.Text == "" || r.Err != nil || e.Has(sqlscan.SetsNextTransaction) || len(u.statements) == maxReplayed {
 		u.computed = true
 	} else {
 		u.statements = append(u.statements, e.Text)
@@ -107,7 +108,8 @@ func (s *Session) Confirm(server Server, last *protocol.Reply) error {
 		err = s.confirmSettings(server, after)
 	}
 	if _, refused := errors.AsType[*protocol.Error](err); refused || errors.Is(err, Untracked) {
-		if s.Pin(Untracked); refused {
+		s.Pin(Untracked)
+		if refused {
 			s.leftovers.lost |= sqlscan.ReadsWarnings
 		}
 		return nil
@@ -160,7 +162,8 @@ func (s *Session) confirmSettings(server Server, after []string) error {
 		return err
 	}
 	for i, name := range empty {
-		if s.variables.set(name, ""); answers[2+i] {
+		s.variables.set(name, "")
+		if answers[2+i] {
 			s.variables.set(name, null)
 		}
 	}

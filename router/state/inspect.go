@@ -67,7 +67,8 @@ func (s *Session) inspect(server Server, survey *Survey) (err error) {
 	if survey == nil {
 		return nil
 	}
-	if s.locks.surveyed(survey.Locks); survey.Locks {
+	s.locks.surveyed(survey.Locks)
+	if survey.Locks {
 		return nil
 	}
 	var found Reason
@@ -106,7 +107,8 @@ func (s *Session) readSettings(server Server) error {
 	if err != nil {
 		return err
 	}
-	if s.adoptSettings(settings, values); s.preparedUnseen && len(s.Statements.byID) > 0 && context != s.parseContext() {
+	s.adoptSettings(settings, values)
+	if s.preparedUnseen && len(s.Statements.byID) > 0 && context != s.parseContext() {
 		s.Pin(Untracked)
 	}
 	if s.beforeFunction != nil && *s.beforeFunction != s.characteristics() {
@@ -117,7 +119,8 @@ func (s *Session) readSettings(server Server) error {
 		s.schema = ""
 	}
 	s.leftovers.setInsertID(string(row[0]))
-	if s.setRole = s.dialect.SetRole(string(row[1])); s.setRole == "" && s.roleChanged {
+	s.setRole = s.dialect.SetRole(string(row[1]))
+	if s.setRole == "" && s.roleChanged {
 		s.setRole = "SET ROLE NONE"
 	}
 	if string(row[2]) != "*" || string(row[3]) != "1" || string(row[4]) != trackerSettings["session_track_transaction_info"] {

@@ -64,7 +64,8 @@ func (l *leftovers) moved() {
 // setInsertID notes the server's LAST_INSERT_ID(). A lost value has been replaced if it is not 0.
 func (l *leftovers) setInsertID(value string) {
 	l.insertID, _ = strconv.ParseUint(value, 10, 64)
-	if l.insertIDChanged = false; l.insertID != 0 {
+	l.insertIDChanged = false
+	if l.insertID != 0 {
 		l.lost &^= sqlscan.ReadsInsertID
 	}
 }

@@ -103,7 +103,8 @@ func (s *Session) EndReadOnly(server Server) error {
 		return err
 	}
 	s.noteOwnEnd(&replies[0])
-	if s.leftovers.lost |= sqlscan.ReadsRowCount; s.leftovers.warned && !s.dialect.KeepsWarnings {
+	s.leftovers.lost |= sqlscan.ReadsRowCount
+	if s.leftovers.warned && !s.dialect.KeepsWarnings {
 		s.leftovers.lost |= sqlscan.ReadsWarnings
 	}
 	return nil

@@ -22,7 +22,8 @@ func (s *Session) Start(server Server) error {
 	if err != nil {
 		return err
 	}
-	if s.track(&replies[0]); s.variables.get("sql_mode").name == "" {
+	s.track(&replies[0])
+	if s.variables.get("sql_mode").name == "" {
 		s.Pin(Untracked)
 	}
 	s.variables.remove(s.dialect.ReportFirst...)

@@ -154,7 +154,8 @@ func (st *Statement) HasSurplus(command []byte) bool {
 // forget the parameters that were sent ahead.
 func (ss *Statements) Refuse(server Server, st *Statement, command []byte) error {
 	st.Translate(command)
-	if st.needsTypes = len(st.types) > 0; st.unfinished == "" {
+	st.needsTypes = len(st.types) > 0
+	if st.unfinished == "" {
 		return nil
 	}
 	ss.Record(mysql.COM_STMT_RESET, st, nil)
@@ -180,7 +181,8 @@ func (ss *Statements) Record(command byte, st *Statement, r *protocol.Reply) {
 		}
 	}
 	ss.open = slices.DeleteFunc(ss.open, func(other *Statement) bool { return other == st })
-	if st.unfinished = unfinished; unfinished != "" {
+	st.unfinished = unfinished
+	if unfinished != "" {
 		ss.open = append(ss.open, st)
 	}
 }

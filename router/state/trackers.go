@@ -81,7 +81,8 @@ func (s *Session) applyReports(r *protocol.Reply, collation string) reports {
 		s.variables.set("collation_connection", collation)
 	}
 	if u := &s.unconfirmed; newSchema && s.variables.get("character_set_database", "collation_database").name != "" { // USE resets them
-		if u.due, u.computed = true, true; !slices.Contains(u.unreported, "collation_database") {
+		u.due, u.computed = true, true
+		if !slices.Contains(u.unreported, "collation_database") {
 			u.unreported = append(u.unreported, "collation_database")
 		}
 	}
@@ -98,14 +99,16 @@ func (s *Session) canonical(name string) string {
 // and the true one with a later answer.
 func (s *Session) trackStatement(e *sqlscan.Effects, r *protocol.Reply) reports {
 	const timeout = "max_statement_time"
-	if s.usesTimeouts = s.usesTimeouts || e.Has(sqlscan.HasTimeout); !s.usesTimeouts || slices.Contains(e.Assigns, timeout) {
+	s.usesTimeouts = s.usesTimeouts || e.Has(sqlscan.HasTimeout)
+	if !s.usesTimeouts || slices.Contains(e.Assigns, timeout) {
 		return s.applyReports(r, e.Collation)
 	}
 	before := s.variables.get(timeout)
 	found := s.applyReports(r, e.Collation)
 	if others := slices.DeleteFunc(found.variables, func(v variable) bool { return v.name == timeout }); len(others) < len(found.variables) {
 		found.variables, found.changed = others, false
-		if s.variables.remove(timeout); before.name != "" {
+		s.variables.remove(timeout)
+		if before.name != "" {
 			s.variables.set(timeout, before.value)
 		}
 	}

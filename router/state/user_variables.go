@@ -33,7 +33,8 @@ func readUserVariables(server Server, names []string) (assignments []string, why
 		if err != nil {
 			return nil, "", err
 		}
-		if left -= len(row[0]); left < 0 || replies[1].Warned {
+		left -= len(row[0])
+		if left < 0 || replies[1].Warned {
 			return nil, UserVariables, nil
 		}
 		assignments = append(assignments, name+"="+literal(replies[0].Columns[0], row[0], row[1], row[2]))

@@ -28,7 +28,8 @@ func keepTrackers(sql []byte, e *sqlscan.Effects) []byte {
 		}
 		sql = slices.Concat(sql[:at.Start], []byte(replacement), sql[at.End:])
 	}
-	if e.Trackers = nil; e.Text != "" {
+	e.Trackers = nil
+	if e.Text != "" {
 		e.Text = string(sql)
 	}
 	return sql

@@ -33,7 +33,8 @@ type options struct {
 func main() {
 	var o options
 	flag.Func("tier", "run this tier and those before it: test (the default), ci, long or release", func(name string) error {
-		if o.tier = tier(slices.Index(tierNames[:tierManual], name)); o.tier < 0 {
+		o.tier = tier(slices.Index(tierNames[:tierManual], name))
+		if o.tier < 0 {
 			return errors.New("unknown tier")
 		}
 		return nil
@@ -51,7 +52,8 @@ func main() {
 		flag.Usage()
 		os.Exit(2)
 	}
-	if o.packages = flag.Args()[1:]; *until > 0 {
+	o.packages = flag.Args()[1:]
+	if *until > 0 {
 		o.until = time.Unix(*until, 0)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -118,10 +120,12 @@ func withoutResults(runs []run, results []result) []run {
 // run runs tests until the time is up. rec is nil unless the results are kept for later.
 func (o options) run(ctx context.Context, m *module, rec *record, runs []run, out io.Writer) (err error) {
 	x := &runner{selection: o.selection, out: out, installed: map[string]error{}}
-	if x.binaries, err = m.link(ctx, runs); err != nil {
+	x.binaries, err = m.link(ctx, runs)
+	if err != nil {
 		return err
 	}
-	if x.test2json, err = output(ctx, "go", "tool", "-n", "test2json"); err != nil {
+	x.test2json, err = output(ctx, "go", "tool", "-n", "test2json")
+	if err != nil {
 		return err
 	}
 	x.report = func(j job, results []result, reads []string) error {

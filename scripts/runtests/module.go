@@ -53,7 +53,8 @@ func readModule(ctx context.Context) (*module, error) {
 		}
 		name := "." + filepath.ToSlash(strings.TrimPrefix(p.Dir, p.Module.Dir))
 		m.packages[name], m.byImport[p.ImportPath] = p, name
-		if m.tests[name], err = readPackage(name, slices.Concat(p.TestGoFiles, p.XTestGoFiles)); err != nil {
+		m.tests[name], err = readPackage(name, slices.Concat(p.TestGoFiles, p.XTestGoFiles))
+		if err != nil {
 			return nil, err
 		}
 		m.runs = append(m.runs, m.tests[name].runs...)

@@ -152,12 +152,14 @@ func Open(cfg Config) (*Log, error) {
 	l := &Log{cfg: cfg, dumps: map[net.Conn]bool{}, sealed: true, verified: make(chan struct{}), space: xtra.Meter{Dir: cfg.Dir}}
 	l.setVerified = sync.OnceFunc(func() { close(l.verified) })
 	var err error
-	if l.cert, err = certificate(cfg.Dir, cfg.Host); err != nil {
+	l.cert, err = certificate(cfg.Dir, cfg.Host)
+	if err != nil {
 		return nil, fmt.Errorf("load or create the TLS certificate of the witness: %w", err)
 	}
 	l.files.Lock()
 	defer l.files.Unlock()
-	if l.seen.uuid, err = readUUID(cfg.Dir); err != nil {
+	l.seen.uuid, err = readUUID(cfg.Dir)
+	if err != nil {
 		return nil, err
 	}
 	l.store, l.marks = &logstore.Store{}, logstore.OpenMarks(cfg.Marks, cfg.Node, l.seen.uuid)

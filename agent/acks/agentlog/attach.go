@@ -52,7 +52,8 @@ func (l *Log) attach(ctx context.Context, to *target) (*connection, error) {
 	c := &connection{close: cancel}
 	s, err := l.login(ctx, to, verify)
 	if err == nil {
-		if c.Stream, c.log, err = l.requestDump(s, to); err != nil {
+		c.Stream, c.log, err = l.requestDump(s, to)
+		if err != nil {
 			_ = s.Quit() // keeps the source from logging an aborted connection
 		}
 	}
@@ -138,7 +139,8 @@ func (s session) row(query string) ([]string, error) {
 	}
 	values := make([]string, r.ColumnNumber())
 	for i := range values {
-		if values[i], err = r.GetString(0, i); err != nil {
+		values[i], err = r.GetString(0, i)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -179,7 +181,8 @@ func (l *Log) requestDump(s session, to *target) (stream *binlog.Stream, uuid st
 	}
 	if refusal(err).SourcePurged() {
 		// MariaDB does not say where its logs begin. A witness tries what all servers have, and then the end of the log.
-		if to.purged = held; sub.Have.Contains(held) && !to.ack {
+		to.purged = held
+		if sub.Have.Contains(held) && !to.ack {
 			to.purged = s.Executed
 		}
 		err = fmt.Errorf("%w: %w", ErrGap, err)

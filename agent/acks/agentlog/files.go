@@ -46,7 +46,8 @@ func (l *Log) reopen() error {
 	if l.store.Sync() == nil { // a store that is opened again cannot tell that an older file is gone
 		err = l.store.Check()
 	}
-	if l.closeStore(); !damaged(err) {
+	l.closeStore()
+	if !damaged(err) {
 		err = l.open()
 	}
 	if damaged(err) {

@@ -139,7 +139,8 @@ func (a *acker) write(ctx context.Context, p binlog.Piece) error {
 		return nil
 	}
 	if await := a.l.cfg.AwaitReceived; e.Nontransactional && await != nil && !a.received.Has(a.begun.UUID, a.begun.Tag, a.begun.Number) {
-		if a.received, err = await(ctx, a.begun); err != nil {
+		a.received, err = await(ctx, a.begun)
+		if err != nil {
 			return err
 		}
 	}

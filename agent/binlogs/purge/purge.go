@@ -110,7 +110,8 @@ func (p *Purger) round(ctx context.Context) error {
 		return err
 	}
 	f := facts{now: p.cfg.Clock(ctx, keep+grace), retention: keep, holders: p.cfg.Holders()}
-	if f.size, f.free, err = p.cfg.Server.BinlogSpace(); err != nil {
+	f.size, f.free, err = p.cfg.Server.BinlogSpace()
+	if err != nil {
 		return err
 	}
 	v, err := decide(files, func(i int) (gtid.Set, error) {

@@ -45,7 +45,8 @@ func FromEnvironment(log *slog.Logger) (f mysqlctl.FirstStart, err error) {
 	for key, field := range map[string]*string{
 		"DATABASE": &f.Database, "USER": &f.User, "PASSWORD": &f.Password, "ROOT_PASSWORD": &f.RootPassword, "ROOT_HOST": &f.RootHost,
 	} {
-		if *field, err = value(key); err != nil {
+		*field, err = value(key)
+		if err != nil {
 			return f, err
 		}
 	}

@@ -145,7 +145,8 @@ func (w *worker) maintain(ctx context.Context, epoch uint64, held func() bool, w
 	}
 	recorded := 0
 	record := func(text string) {
-		if recorded++; recorded == maxEvents {
+		recorded++
+		if recorded == maxEvents {
 			text += "; further events about this address appear only in this agent's log"
 		}
 		if recorded <= maxEvents {
@@ -183,7 +184,8 @@ func (w *worker) maintain(ctx context.Context, epoch uint64, held func() bool, w
 			record(fmt.Sprintf("address %s was moved to this node in %s", w.Name, took))
 			wait.Sleep(ctx, w.CheckEvery)
 		default:
-			if fails++; fails <= *w.Retries {
+			fails++
+			if fails <= *w.Retries {
 				wait.Sleep(ctx, retryPause)
 				continue
 			}

@@ -142,7 +142,8 @@ func (svc *Service) survivor(ctx context.Context, ask api.AskSurvivor) (api.Surv
 		}
 	}
 	var err error
-	if s.Stored, err = svc.conn.Raft.Stored(); err != nil {
+	s.Stored, err = svc.conn.Raft.Stored()
+	if err != nil {
 		return s, coded.Failed("the Raft store of %s cannot be read: %w", svc.Config.Name, err)
 	}
 	if n := svc.Node(); n != nil {

@@ -64,7 +64,8 @@ func Open(dir string, id raftfsm.NodeID, boot string, clock Clock) (*Lease, erro
 	if json.Unmarshal(b, &f) == nil && f.Boot == boot && f.Boot != "" {
 		l.epoch, l.deadline = f.Epoch, f.Deadline
 	}
-	if l.file, err = os.OpenFile(l.path, os.O_RDWR|os.O_CREATE, 0o600); err != nil {
+	l.file, err = os.OpenFile(l.path, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
 		return nil, fmt.Errorf("open lease: %w", err)
 	}
 	return l, nil

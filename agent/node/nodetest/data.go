@@ -114,7 +114,8 @@ func (s *State) load() error {
 		return nil
 	}
 	s.Data = s.group.data[s.fileContent()]
-	if s.Empty = s.Data == nil; s.Empty {
+	s.Empty = s.Data == nil
+	if s.Empty {
 		s.Data = newData()
 		return errNoData
 	}

@@ -244,7 +244,8 @@ func (s *Server) ConfigureSource(ctx context.Context, k int) error {
 }
 
 func (s *State) requireAcks(k int) {
-	if s.SemiSync = k > 0; s.SemiSync {
+	s.SemiSync = k > 0
+	if s.SemiSync {
 		s.AckCount = k
 	}
 	s.release()

@@ -46,7 +46,8 @@ func (m *ackMeter) observe(st *mysqlctl.Status, now time.Duration) {
 	if percent := int(min(100*waited/elapsed, 100)); percent >= least && waits > 0 {
 		found = raftfsm.AckWaits{Percent: percent, Rate: float64(commits) / elapsed.Seconds(), Mean: waited / time.Duration(waits)}
 	}
-	if m.against++; was == (found.Percent > 0) || m.against >= ackWindows {
+	m.against++
+	if was == (found.Percent > 0) || m.against >= ackWindows {
 		m.reported, m.against = found, 0
 	}
 }

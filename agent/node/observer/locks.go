@@ -32,7 +32,8 @@ func (c *lockCheck) problems(ctx context.Context, monitor mysqld.Monitor, now ti
 	if lockers != c.lockers || now-c.last > lockRemembered {
 		*c = lockCheck{lockers: lockers, since: now}
 	}
-	if c.last = now; now-c.since < lockedAfter {
+	c.last = now
+	if now-c.since < lockedAfter {
 		return nil
 	}
 	return []raftfsm.Problem{{Code: coded.CodeWritesLocked, Text: "writes are waiting for the global lock of " + lockers}}

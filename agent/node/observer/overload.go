@@ -25,7 +25,8 @@ func (o *Observer) readStatus(ctx context.Context) (mysqlctl.Status, error) {
 	defer time.AfterFunc(overdueAfter, func() {
 		for starved := overdueAfter; ctx.Err() == nil && time.Since(began) < o.queryTimeout(); {
 			if from := time.Now(); o.md.Process.Starved(ctx, overdueAfter) {
-				if starved += time.Since(from); starved > time.Since(began)/2 { // even a hung server has a busy moment
+				starved += time.Since(from)
+				if starved > time.Since(began)/2 { // even a hung server has a busy moment
 					o.cfg.Slowdown.Starved(starved)
 				}
 			}

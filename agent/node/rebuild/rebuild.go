@@ -245,7 +245,8 @@ func (rb *Rebuilder) run(ctx context.Context, o raftfsm.Order) {
 	}
 	rb.mu.Lock()
 	rb.running = false
-	if rb.state.Rate = 0; err != nil {
+	rb.state.Rate = 0
+	if err != nil {
 		rb.state.Err, rb.state.Code = err.Error(), transientCode(err)
 	} else {
 		rb.state.Done = true

@@ -224,7 +224,8 @@ func (s *Supervisor) Run(ctx context.Context) error {
 		s.mu.Unlock()
 		switch {
 		case s.md.Process.Alive() && !up: // the process exists, but does not answer queries yet
-			if s.Adopt(ctx); !s.IsUp() {
+			s.Adopt(ctx)
+			if !s.IsUp() {
 				s.waitFor(ctx, s.md.Process.Exited(), restartFirst)
 			}
 		case up:

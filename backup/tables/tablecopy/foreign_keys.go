@@ -57,7 +57,8 @@ func (s *Session) foreignKeys(ctx context.Context, where string) (keys []foreign
 
 func (s *Session) readRelatives(ctx context.Context, t *Table) (err error) {
 	schema, table := flavor.Quote(t.Schema), flavor.Quote(t.Table)
-	if t.references, err = s.foreignKeys(ctx, "CONSTRAINT_SCHEMA = "+schema+" AND TABLE_NAME = "+table); err != nil {
+	t.references, err = s.foreignKeys(ctx, "CONSTRAINT_SCHEMA = "+schema+" AND TABLE_NAME = "+table)
+	if err != nil {
 		return err
 	}
 	t.referrers, err = s.foreignKeys(ctx, "UNIQUE_CONSTRAINT_SCHEMA = "+schema+" AND REFERENCED_TABLE_NAME = "+table)
@@ -92,7 +93,8 @@ func parentsFirst(tables []*Table, visit func(i int, later []Name)) {
 		var later []Name
 		for p, parent := range tables {
 			if slices.ContainsFunc(tables[i].references, func(k foreignKey) bool { return k.parent == parent.Name }) {
-				if walk(p); !done[p] {
+				walk(p)
+				if !done[p] {
 					later = append(later, parent.Name)
 				}
 			}

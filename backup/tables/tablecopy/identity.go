@@ -164,7 +164,8 @@ func (s *Session) Group(ctx context.Context, journals []*Journal, e Effects) err
 			j.uncertain = j.uncertain || e.Of(k.parent).mixed()
 			if !j.uncertain && k.onUpdate && e.Of(j.of.Name)&(follows|loggedUpdates) == follows {
 				var err error
-				if j.uncertain, err = s.strayed(ctx, j, k, byName[k.parent]); err != nil {
+				j.uncertain, err = s.strayed(ctx, j, k, byName[k.parent])
+				if err != nil {
 					return err
 				}
 			}
@@ -204,7 +205,8 @@ func (g *group) add(j *Journal, byName map[Name]*Journal, e Effects) {
 	if j.group != nil {
 		return
 	}
-	if j.group = g; j.Table != nil {
+	j.group = g
+	if j.Table != nil {
 		g.members = append(g.members, j)
 	}
 	visit := func(n Name, matters Writes) {

@@ -119,7 +119,8 @@ func (s *Session) review(ctx context.Context, r *Reversal, kind string) error {
 		case "done":
 			r.Undone++
 		default:
-			if r.Skipped++; len(r.SkippedKeys) < sampleKeys && len(r.key) > 0 {
+			r.Skipped++
+			if len(r.SkippedKeys) < sampleKeys && len(r.key) > 0 {
 				r.SkippedKeys = append(r.SkippedKeys, row[2])
 			}
 		}

@@ -196,7 +196,8 @@ func (s *Session) Verify(ctx context.Context, source *Session, t *Table, copied 
 	}
 	var want, got, wantAll, gotAll checksum
 	add := func(copied, all *checksum, row []any) {
-		if copied.add(row[:n]); len(row) > n {
+		copied.add(row[:n])
+		if len(row) > n {
 			all.add(row)
 		}
 	}

@@ -153,7 +153,8 @@ func (s *Script) String() string {
 	if s.triggers != "" {
 		text += s.triggers + scriptMode
 	}
-	if text += s.rows() + s.reversed(); text == "" {
+	text += s.rows() + s.reversed()
+	if text == "" {
 		return ""
 	}
 	return s.head + text

@@ -46,7 +46,8 @@ func Open(ctx context.Context, cfg *mysql.Config) (*Session, error) {
 		return nil, err
 	}
 	s := &Session{config: cfg, db: sql.OpenDB(connector)}
-	if s.c, err = s.db.Conn(ctx); err != nil {
+	s.c, err = s.db.Conn(ctx)
+	if err != nil {
 		return nil, errors.Join(err, s.db.Close())
 	}
 	if err = s.identify(ctx); err == nil {
@@ -70,7 +71,8 @@ func (s *Session) identify(ctx context.Context) (err error) {
 	if err := s.c.QueryRowContext(ctx, "SELECT @@version").Scan(&version); err != nil {
 		return err
 	}
-	if s.flavor, err = detect.ForVersion(version); err != nil {
+	s.flavor, err = detect.ForVersion(version)
+	if err != nil {
 		return err
 	}
 	s.isolation = "transaction_isolation"

@@ -138,7 +138,8 @@ func (c *Change) setPrevious(events []raftfsm.Event) {
 			c.Before = e.Name
 		}
 		if a := e.Acks; a != nil {
-			if c.Ackers, c.Need = a.Names, 0; a.K > 0 {
+			c.Ackers, c.Need = a.Names, 0
+			if a.K > 0 {
 				c.Need = len(a.Names) - a.K + 1
 			}
 		}

@@ -130,10 +130,12 @@ func (b *bench) takeBackup(ctx context.Context, more ...string) (m xtra.Manifest
 
 // measureTool measures another tool's full backup, which it writes to name in the work directory, and its restore.
 func (b *bench) measureTool(ctx context.Context, name, backup, restore string) (c contender, err error) {
-	if c.backup, err = b.onClone(ctx, backup); err != nil {
+	c.backup, err = b.onClone(ctx, backup)
+	if err != nil {
 		return c, err
 	}
-	if c.stored, err = treeSize(b.path(name)); err != nil {
+	c.stored, err = treeSize(b.path(name))
+	if err != nil {
 		return c, err
 	}
 	if err := warm(b.path(name)); err != nil {

@@ -68,16 +68,20 @@ func run(ctx context.Context) error {
 		return err
 	}
 	var err error
-	if b.work, err = os.MkdirTemp("", "ha-bench-"); err != nil {
+	b.work, err = os.MkdirTemp("", "ha-bench-")
+	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(b.work)
-	if b.dir = b.path("sandbox"); b.keep != "" {
-		if b.dir, err = filepath.Abs(filepath.Join(b.keep, b.dataSet())); err != nil {
+	b.dir = b.path("sandbox")
+	if b.keep != "" {
+		b.dir, err = filepath.Abs(filepath.Join(b.keep, b.dataSet()))
+		if err != nil {
 			return err
 		}
 	}
-	if b.mysqld, err = sandbox.FindMysqld("", "ha"); err != nil {
+	b.mysqld, err = sandbox.FindMysqld("", "ha")
+	if err != nil {
 		return err
 	}
 	if err := b.load(ctx); err != nil || b.loadOnly {

@@ -103,7 +103,8 @@ func newCluster(ctx context.Context, base string, size int, settings Settings) (
 		return nil, err
 	}
 	b := &Cluster{Dir: dir}
-	if b.mysqld, err = Template(ctx, filepath.Join(dir, "template")); err == nil {
+	b.mysqld, err = Template(ctx, filepath.Join(dir, "template"))
+	if err == nil {
 		err = b.start(ctx, base, size, settings)
 	}
 	if err != nil {

@@ -82,7 +82,8 @@ func (mariaDB) promote(ctx context.Context, rest []*Server) (*Server, error) {
 			steps = []string{"STOP SLAVE", "RESET SLAVE ALL", "SET GLOBAL rpl_semi_sync_master_enabled=ON", "SET GLOBAL read_only=OFF"}
 		}
 		wg.Go(func() {
-			if errs[i] = drain(ctx, s, received[i]); errs[i] == nil {
+			errs[i] = drain(ctx, s, received[i])
+			if errs[i] == nil {
 				errs[i] = s.Exec(ctx, steps...)
 			}
 		})

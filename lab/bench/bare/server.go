@@ -63,7 +63,8 @@ func (s *Server) Data() string { return filepath.Join(s.Dir, "data") }
 // Start starts the server on its existing data and waits until it responds. The extra options apply to
 // this start only.
 func (s *Server) Start(ctx context.Context, extra ...string) (err error) {
-	if s.script, err = scriptFor(ctx, s.Mysqld); err != nil {
+	s.script, err = scriptFor(ctx, s.Mysqld)
+	if err != nil {
 		return err
 	}
 	own, err := s.script.options(s)

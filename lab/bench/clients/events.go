@@ -76,7 +76,8 @@ func (s *series) run(ctx context.Context, name string, n, probeEvery int, inject
 			fmt.Printf("%s %d of %d\n", name, i, n)
 		}
 		before := s.commits
-		if s.commits, err = s.router.InterruptedCommits(ctx); err != nil {
+		s.commits, err = s.router.InterruptedCommits(ctx)
+		if err != nil {
 			return events, err
 		}
 		e.end, e.unknown = time.Now(), s.commits.Unknown-before.Unknown
@@ -111,7 +112,8 @@ func (s *series) crash(ctx context.Context, primary sandbox.Node, e *event) erro
 	wait.Sleep(ctx, rushTime+rand.N(rushTime))
 	e.struck, e.crash = time.Now(), true
 	err := syscall.Kill(pids[0], syscall.SIGKILL)
-	if endRush(); err != nil {
+	endRush()
+	if err != nil {
 		return err
 	}
 	if err := s.clients.awaitCommits(ctx); err != nil {

@@ -54,10 +54,12 @@ func runGoClient(ctx context.Context, dsn string) error {
 
 func (c *goClient) transact(ctx context.Context, attempt int64) (err error) {
 	if c.conn == nil {
-		if c.conn, err = c.db.Conn(ctx); err != nil {
+		c.conn, err = c.db.Conn(ctx)
+		if err != nil {
 			return err
 		}
-		if c.insert, err = c.conn.PrepareContext(ctx, "INSERT INTO attempts (attempt) VALUES (?)"); err != nil {
+		c.insert, err = c.conn.PrepareContext(ctx, "INSERT INTO attempts (attempt) VALUES (?)")
+		if err != nil {
 			return err
 		}
 	}

@@ -26,7 +26,8 @@ func count(c client, events []event) tally {
 				if a.end.Before(e.start) || !a.end.Before(e.end) {
 					continue
 				}
-				if t.deadlocks += a.deadlocks; a.err == nil {
+				t.deadlocks += a.deadlocks
+				if a.err == nil {
 					continue
 				}
 				kind := "active"

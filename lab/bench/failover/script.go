@@ -21,14 +21,16 @@ type script struct {
 }
 
 func (s *script) begin(ctx context.Context, base string, pace time.Duration) (err error) {
-	if s.cluster, err = bare.New(ctx, base); err != nil {
+	s.cluster, err = bare.New(ctx, base)
+	if err != nil {
 		return err
 	}
 	s.servers, s.primary = s.cluster.Load(), s.cluster.Servers[0]
 	if err := load.CreateTable(ctx, s.servers[:1]); err != nil {
 		return err
 	}
-	if s.load, err = load.Start(ctx, s.servers, pace); err != nil {
+	s.load, err = load.Start(ctx, s.servers, pace)
+	if err != nil {
 		return err
 	}
 	s.load.Pause()

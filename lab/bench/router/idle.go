@@ -44,18 +44,21 @@ func idle(ctx context.Context) error {
 		return err
 	}
 	b := new(idleBench)
-	if b.st, err = stage.UpWithSettings(ctx, *binary, *base, fmt.Sprint("max_connections=", n+200)); err != nil {
+	b.st, err = stage.UpWithSettings(ctx, *binary, *base, fmt.Sprint("max_connections=", n+200))
+	if err != nil {
 		return err
 	}
 	defer b.st.Down()
 	if err := errors.Join(b.st.PrintVersion(ctx), b.st.Exec(ctx, "CREATE TABLE writes (id BIGINT AUTO_INCREMENT PRIMARY KEY)")); err != nil {
 		return err
 	}
-	if b.router, err = relay.Router(ctx, b.st, 7446, "--server-tls", "off"); err != nil {
+	b.router, err = relay.Router(ctx, b.st, 7446, "--server-tls", "off")
+	if err != nil {
 		return err
 	}
 	defer b.router.Stop()
-	if b.active, err = logIn(ctx, b.router.Addr, activeSessions); err != nil {
+	b.active, err = logIn(ctx, b.router.Addr, activeSessions)
+	if err != nil {
 		return err
 	}
 	defer b.active.close()
@@ -64,7 +67,8 @@ func idle(ctx context.Context) error {
 		return err
 	}
 	b.emptyRSS = empty.RSS
-	if b.idle, err = logIn(ctx, b.router.Addr, n); err != nil {
+	b.idle, err = logIn(ctx, b.router.Addr, n)
+	if err != nil {
 		return fmt.Errorf("%w\n%s", err, b.router.Log())
 	}
 	defer b.idle.close()

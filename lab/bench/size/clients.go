@@ -38,10 +38,12 @@ func (b *bench) measureClients(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("%d connections: %w", n, err)
 		}
-		if look[i], err = s.poll(ctx); err != nil {
+		look[i], err = s.poll(ctx)
+		if err != nil {
 			return err
 		}
-		if ended[i], err = s.cutOff(ctx, c); err != nil {
+		ended[i], err = s.cutOff(ctx, c)
+		if err != nil {
 			return err
 		}
 	}

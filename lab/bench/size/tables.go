@@ -42,10 +42,12 @@ func (b *bench) measureTables(ctx context.Context) error {
 			return err
 		}
 		count[i] = made
-		if start[i], err = b.restart(ctx, donor); err != nil {
+		start[i], err = b.restart(ctx, donor)
+		if err != nil {
 			return err
 		}
-		if clone[i], quiet[i], err = b.clone(ctx, donor, recipient); err != nil {
+		clone[i], quiet[i], err = b.clone(ctx, donor, recipient)
+		if err != nil {
 			return err
 		}
 	}

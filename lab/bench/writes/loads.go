@@ -111,7 +111,8 @@ func (c *column) startClients(ctx context.Context, clients int, statements iter.
 			connected.Wait()
 			for statement := range statements {
 				sent := time.Now()
-				if _, errs[i] = conn.ExecContext(ctx, statement); errs[i] != nil {
+				_, errs[i] = conn.ExecContext(ctx, statement)
+				if errs[i] != nil {
 					return
 				}
 				took[i] = append(took[i], time.Since(sent))

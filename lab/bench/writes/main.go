@@ -51,10 +51,12 @@ func run(ctx context.Context) error {
 	}
 	defer os.RemoveAll(dir)
 	at := site{flavor: flavor, base: p.base}
-	if at.binary, err = build(ctx, dir); err != nil {
+	at.binary, err = build(ctx, dir)
+	if err != nil {
 		return err
 	}
-	if at.cnf, err = mycnf.Write(dir, sizes); err != nil {
+	at.cnf, err = mycnf.Write(dir, sizes)
+	if err != nil {
 		return err
 	}
 	d := &disk{path: filepath.Join("/dev/shm", filepath.Base(dir))}

@@ -70,7 +70,8 @@ func run(ctx context.Context, network *hosts.Network, c hosts.Config, script str
 	if err := os.MkdirAll(c.Dir, 0o755); err != nil {
 		return err
 	}
-	if c.Cgroup, err = hosts.NewCgroup(); err != nil {
+	c.Cgroup, err = hosts.NewCgroup()
+	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, hosts.RemoveCgroup(c.Cgroup)) }()

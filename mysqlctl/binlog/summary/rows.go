@@ -34,7 +34,8 @@ func readTableMap(b *body) (int64, *table) {
 	t.columns = make([]column, len(types))
 	for i, kind := range types {
 		var known bool
-		if t.columns[i], known = readColumn(b, kind); !known {
+		t.columns[i], known = readColumn(b, kind)
+		if !known {
 			t.unknown = true
 			break
 		}
@@ -122,7 +123,8 @@ func countRows(b *body, event replication.EventType, tables map[int64]*table) Ch
 		b.bad = true
 		return c
 	}
-	if c.Schema, c.Table, c.Uncounted = t.schema, t.name, t.unknown; t.unknown {
+	c.Schema, c.Table, c.Uncounted = t.schema, t.name, t.unknown
+	if t.unknown {
 		return c
 	}
 	first := t.present(b)
@@ -144,7 +146,8 @@ func (t *table) skipRows(b *body, event replication.EventType, first, second []c
 			b.skip((t.jsonColumns + 7) / 8) // says which JSON values are diffs; a diff has a length like a whole value
 		}
 		nulls = skipImage(b, second, nulls)
-		if rows++; b.left() == 0 {
+		rows++
+		if b.left() == 0 {
 			break
 		}
 		b.bad = b.bad || b.left() == before

@@ -53,7 +53,8 @@ func (s *Scanner) Scan(each func(Transaction)) error {
 
 func (s *Scanner) begin(h *binlog.TxHeader) {
 	s.current = builder{Transaction: Transaction{Time: h.At.UTC()}}
-	if s.wanted = s.Wanted == nil || s.Wanted(h); s.wanted {
+	s.wanted = s.Wanted == nil || s.Wanted(h)
+	if s.wanted {
 		s.current.GTID, s.current.Changes = h.String(), []Change{}
 	}
 	clear(s.tables)
@@ -75,7 +76,8 @@ func (s *Scanner) read(first binlog.Event, size int64) (err error) {
 	} else {
 		s.describe(kind, &b)
 	}
-	if b.skip(b.left()); b.bad || err != nil { // the rest may show that the log is torn instead
+	b.skip(b.left())
+	if b.bad || err != nil { // the rest may show that the log is torn instead
 		return s.Locate(cmp.Or(err, errMalformed))
 	}
 	return nil
@@ -121,12 +123,14 @@ func (s *Scanner) readPayload(b *body) (err error) {
 		}
 	}
 	if s.zstd == nil {
-		if s.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1)); err != nil {
+		s.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
+		if err != nil {
 			return err
 		}
 		s.payload = bufio.NewReaderSize(nil, bufferSize)
 	}
-	if s.payload.Reset(b); compressed {
+	s.payload.Reset(b)
+	if compressed {
 		err = s.zstd.Reset(b)
 		s.payload.Reset(s.zstd)
 	}
@@ -147,12 +151,14 @@ func (s *Scanner) readInner() error {
 	kind := replication.EventType(b.number(1))
 	b.skip(4)
 	size := b.number(4)
-	if b.skip(b.left()); b.err != nil || size < headerSize {
+	b.skip(b.left())
+	if b.err != nil || size < headerSize {
 		return cmp.Or(b.err, errMalformed)
 	}
 	b.unread = size - headerSize
 	s.describe(kind, &b)
-	if b.skip(b.left()); !b.ok() {
+	b.skip(b.left())
+	if !b.ok() {
 		return cmp.Or(b.err, errMalformed)
 	}
 	return nil

@@ -157,7 +157,8 @@ func (s *statement) dml(verb string) {
 		s.seek("FROM")
 		s.next()
 		start := s.rest
-		if s.next(); s.seek("USING", "JOIN", "STRAIGHT_JOIN", "WHERE", ",", "RETURNING") && s.peek().is("RETURNING") {
+		s.next()
+		if s.seek("USING", "JOIN", "STRAIGHT_JOIN", "WHERE", ",", "RETURNING") && s.peek().is("RETURNING") {
 			start = start[:len(start)-len(s.rest)] // columns follow the only table
 		} else if s.seek("USING", "JOIN", "WHERE") && s.accept("USING") { // DELETE FROM aliases USING tables
 			start = s.rest
@@ -173,7 +174,8 @@ func (s *statement) dml(verb string) {
 func (s *statement) joined(kind Kind) {
 	for more := true; more; more = s.accept(",", "JOIN", "STRAIGHT_JOIN") {
 		start := s.rest
-		if s.accept("("); s.peek().is("SELECT", "WITH", "VALUES", "LATERAL", "JSON_TABLE") {
+		s.accept("(")
+		if s.peek().is("SELECT", "WITH", "VALUES", "LATERAL", "JSON_TABLE") {
 			s.rest = start
 		} else {
 			s.table(kind)
@@ -222,7 +224,8 @@ func (s *statement) object(kind Kind, object string) {
 		}
 		s.omitRest(object == "TRIGGER")
 	case "PROCEDURE", "FUNCTION", "EVENT", "PACKAGE":
-		if s.next(); s.accept(".") {
+		s.next()
+		if s.accept(".") {
 			s.next()
 		}
 		s.add(kind)

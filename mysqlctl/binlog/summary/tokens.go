@@ -57,7 +57,8 @@ func readQuery(b *body, kind replication.EventType) (q query) {
 	var text []byte
 	b.content(func(b *body) { text = b.take(nil, min(b.left(), maxQuery)) })
 	// Statements that the server generates are in UTF-8, whatever the client's character set is.
-	if q.text = string(text); !utf8.Valid(text) && slices.Contains(latin1Collations, collation) {
+	q.text = string(text)
+	if !utf8.Valid(text) && slices.Contains(latin1Collations, collation) {
 		runes := make([]rune, len(text))
 		for i, c := range text {
 			runes[i] = rune(c)

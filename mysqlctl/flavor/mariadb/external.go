@@ -193,10 +193,12 @@ func (e external) Applied(ctx context.Context, q flavor.Querier) (*flavor.Applie
 			a.File, a.Offset = c["Relay_Source_Log_File"], flavor.Number(c["Exec_Source_Log_Pos"])
 		}
 	}
-	if a.Logs, err = e.CountsApplied(ctx, q); err != nil {
+	a.Logs, err = e.CountsApplied(ctx, q)
+	if err != nil {
 		return nil, err
 	}
-	if a.Latest, err = flavor.ReadSet(ctx, q, "SELECT @@global.gtid_slave_pos"); err != nil {
+	a.Latest, err = flavor.ReadSet(ctx, q, "SELECT @@global.gtid_slave_pos")
+	if err != nil {
 		return nil, err
 	}
 	a.Logged, err = e.Committed(ctx, q) // read last, so that it is not behind the position of a running applier

@@ -37,10 +37,12 @@ func positionOf(sets map[string][]flavor.Row) (p position, err error) {
 		p.serverID = uint32(flavor.Number(now["id"]))
 		p.strict = flavor.Number(now["strict"]) != 0
 		p.parallel = flavor.Number(now["workers"]) != 0
-		if p.logged, err = gtid.Parse(now["logged"]); err != nil {
+		p.logged, err = gtid.Parse(now["logged"])
+		if err != nil {
 			return p, err
 		}
-		if p.applied, err = gtid.Parse(now["applied"]); err != nil {
+		p.applied, err = gtid.Parse(now["applied"])
+		if err != nil {
 			return p, err
 		}
 	}

@@ -23,7 +23,8 @@ func (d applierPart) ApplierStatus(ctx context.Context, q flavor.Querier) (flavo
 		return flavor.ApplierStatus{}, err
 	}
 	a := flavor.ApplierStatus{Channels: len(sets["replica"])}
-	if a.Received, err = retrieved(sets["replica"]); err != nil {
+	a.Received, err = retrieved(sets["replica"])
+	if err != nil {
 		return a, err
 	}
 	for _, c := range sets["replica"] {

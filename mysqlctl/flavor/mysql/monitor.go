@@ -47,14 +47,17 @@ func (d monitorPart) Status(ctx context.Context, q flavor.Querier) (flavor.Statu
 	st.ReadOnly, st.SuperReadOnly = flavor.IsOn(globals["read_only"]), flavor.IsOn(globals["super_read_only"])
 	st.Uptime = time.Duration(flavor.Number(globals["uptime"])) * time.Second
 	for _, now := range sets["now"] {
-		if st.Executed, err = gtid.Parse(now["executed"]); err != nil {
+		st.Executed, err = gtid.Parse(now["executed"])
+		if err != nil {
 			return st, err
 		}
-		if st.Purged, err = gtid.Parse(now["purged"]); err != nil {
+		st.Purged, err = gtid.Parse(now["purged"])
+		if err != nil {
 			return st, err
 		}
 	}
-	if st.Received, err = retrieved(sets["replica"]); err != nil {
+	st.Received, err = retrieved(sets["replica"])
+	if err != nil {
 		return st, err
 	}
 	addChannel(&st, sets["replica"], sets["receiver"])

@@ -138,7 +138,8 @@ func (semiSyncPart) DescribeSource(row func(string) ([]string, error)) (info fla
 		return info, err
 	}
 	info.UUID, info.Encrypted = values[0], flavor.IsOn(values[3])
-	if info.Executed, err = gtid.Parse(values[1]); err == nil {
+	info.Executed, err = gtid.Parse(values[1])
+	if err == nil {
 		info.Purged, err = gtid.Parse(values[2])
 	}
 	return info, err

@@ -51,7 +51,8 @@ func start(ctx context.Context, c *bare.Cluster, base string, settings bare.Sett
 	}
 	ips := make([]string, 3)
 	for i := range ips {
-		if ips[i], err = bare.Address(base, i+1); err != nil {
+		ips[i], err = bare.Address(base, i+1)
+		if err != nil {
 			return err
 		}
 	}

@@ -73,7 +73,8 @@ func (c *Cluster) start(ctx context.Context, program string) error {
 	if err := os.WriteFile(file, settings, 0o600); err != nil {
 		return err
 	}
-	if c.program, err = c.Run(c.Dir, program, "--config="+file, "http"); err != nil {
+	c.program, err = c.Run(c.Dir, program, "--config="+file, "http")
+	if err != nil {
 		return err
 	}
 	_, err = c.AwaitHealthy(ctx)
