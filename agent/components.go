@@ -112,7 +112,10 @@ func (a *Agent) build(c *node.Config, s raftfsm.State, db database) []component.
 	}
 	copies := transfer.New(env, s, logs)
 	if copies != nil {
-		c.Stream, c.NoCopy, c.Refill, c.BackingUp = copies.StreamCopy, copies.NoCopy, copies.RefillRows, copies.BackingUp
+		c.Stream = copies.StreamCopy
+		c.NoCopy = copies.NoCopy
+		c.Refill = copies.RefillRows
+		c.BackingUp = copies.BackingUp
 	}
 	return configured(
 		clock,

@@ -106,7 +106,9 @@ func (a *Agent) connect(c *node.Config, all []component.Component) {
 		}
 	}
 	c.FillReport = func(r *raftfsm.Report) {
-		r.LastIndex, r.Container, r.Pod = a.conn.Raft.LastIndex(), a.container.Enabled, a.container.Pod
+		r.LastIndex = a.conn.Raft.LastIndex()
+		r.Container = a.container.Enabled
+		r.Pod = a.container.Pod
 		r.Problems = append(r.Problems, expendable.Problems()...)
 		for _, each := range all {
 			expendable.Of(each).Call(func() { r.Problems = append(r.Problems, each.Problems()...) })

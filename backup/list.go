@@ -62,7 +62,9 @@ func Entries(all []Stored) []Entry {
 				e.Verified, e.ChecksumsOnly = b.LastTest.At, b.LastTest.ChecksumsOnly
 			}
 			if p := b.Packed; p != nil {
-				e.Stored, e.Base, e.Recipients = p.Stored, p.Base, p.Recipients
+				e.Stored = p.Stored
+				e.Base = p.Base
+				e.Recipients = p.Recipients
 			}
 		}
 		out = append(out, e)

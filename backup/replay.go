@@ -62,7 +62,9 @@ func (r *Restore) prepare(ctx context.Context, replayer *replay.Replayer, m *Res
 	if err != nil {
 		return false, r.explainReplay(stage, err)
 	}
-	m.Set, m.Reached, m.Torn = found.Set, found.Reached, found.Torn
+	m.Set = found.Set
+	m.Reached = found.Reached
+	m.Torn = found.Torn
 	if found.Files > 0 {
 		m.Moment = found.Last.UTC()
 	}

@@ -106,7 +106,9 @@ func meter(prog *progress) func(backup.Progress) {
 	return func(p backup.Progress) {
 		now := time.Now()
 		if p.Phase != phase {
-			phase, began, printedAt = p.Phase, now, time.Time{}
+			phase = p.Phase
+			began = now
+			printedAt = time.Time{}
 		}
 		every := 10 * time.Second
 		if prog.terminal {

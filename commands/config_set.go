@@ -66,7 +66,9 @@ func setConfig(c *cli.Context) error {
 		}
 	}
 	reply.Changed = slices.Concat(doc.Changed, reply.Changed)
-	doc.Changed, doc.Values, doc.Hosts = reply.Changed, reply.Values, reply.Hosts
+	doc.Changed = reply.Changed
+	doc.Values = reply.Values
+	doc.Hosts = reply.Hosts
 	text := renderSharedChange(cleaned(reply), slices.Sorted(maps.Keys(named)))
 	if doc.DryRun {
 		text += "Nothing was changed.\n"

@@ -205,7 +205,9 @@ func (w rebuildWatch) await(ctx context.Context, client *api.Client, view copyVi
 		cancel()
 		st, found := rebuildOf(all, w.node)
 		if found && w.successors && st.Request != w.request && all.LastSeen >= w.known {
-			w.request, w.known, began = st.Request, all.LastSeen, time.Now()
+			w.request = st.Request
+			w.known = all.LastSeen
+			began = time.Now()
 		}
 		switch {
 		case ctx.Err() != nil:

@@ -196,6 +196,11 @@ func acceptLoss(ctx context.Context, c *cli.Context, prog *progress, r *api.Reco
 	if err != nil {
 		return o.unfinished(c, err)
 	}
-	r.Exit, r.Code, r.Text, r.Next, r.Primary, r.Epoch = out.Exit, out.Code, "recovered: "+out.Text, out.Next, out.Primary, out.Epoch
+	r.Exit = out.Exit
+	r.Code = out.Code
+	r.Text = "recovered: " + out.Text
+	r.Next = out.Next
+	r.Primary = out.Primary
+	r.Epoch = out.Epoch
 	return nil
 }

@@ -63,7 +63,9 @@ func newCopyBar(w io.Writer) *copyBar {
 	b.w.SetMessageLength(44)
 	b.w.SetAutoStop(false)
 	style := pretty.StyleBlocks
-	style.Visibility.ETA, style.Visibility.Speed, style.Visibility.Time = true, true, true
+	style.Visibility.ETA = true
+	style.Visibility.Speed = true
+	style.Visibility.Time = true
 	style.Options.Separator = " "
 	style.Options.ETAPrecision = time.Second
 	b.w.SetStyle(style)

@@ -117,7 +117,9 @@ func tableCluster(c *cli.Context) (a tables.Agents, err error) {
 	if err != nil && a.Named {
 		return a, err
 	}
-	a.User, a.Password, a.TLS = account.User, account.Password, account.TLS
+	a.User = account.User
+	a.Password = account.Password
+	a.TLS = account.TLS
 	cluster, err := findCluster(c)
 	if err != nil {
 		return a, err

@@ -136,7 +136,9 @@ func setupRestore(c *cli.Context, prog *progress) (restore *setup.Restore, err e
 		if err != nil {
 			return backup.Restored{}, err
 		}
-		r.Note, r.Planned, r.QuietSince = prog.line, planned, &quietSince
+		r.Note = prog.line
+		r.Planned = planned
+		r.QuietSince = &quietSince
 		return backup.RestoreNode(ctx, cfg, r, meter(prog))
 	}
 	return &setup.Restore{

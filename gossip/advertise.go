@@ -53,7 +53,9 @@ func (g *Gossip) advertise(at netip.AddrPort) (err error) {
 	mc := g.cfg.memberlistConfig(at)
 	mc.Keyring, mc.Transport = g.keys, s
 	d := delegate{g, s}
-	mc.Delegate, mc.Events, mc.Conflict = d, d, d
+	mc.Delegate = d
+	mc.Events = d
+	mc.Conflict = d
 	s.list, err = memberlist.Create(mc)
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)

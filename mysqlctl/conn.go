@@ -126,7 +126,9 @@ func (s *Connections) connect(ctx context.Context) error {
 	}
 	s.mu.Lock()
 	old := s.pool
-	s.pool, s.info, s.initProblems = p, info, initProblems
+	s.pool = p
+	s.info = info
+	s.initProblems = initProblems
 	s.mu.Unlock()
 	if old != nil {
 		old.Close()

@@ -90,7 +90,9 @@ func (s *relayFiles) completeReceived(received, executed gtid.Set) (gtid.Set, er
 		if err != nil {
 			return received, fmt.Errorf("read the received GTIDs from the relay log: %w", err)
 		}
-		s.last, s.size, s.received = last, size, relay.Received
+		s.last = last
+		s.size = size
+		s.received = relay.Received
 	}
 	return received.Union(s.received.Pending(executed)), nil
 }

@@ -119,7 +119,9 @@ func (w *cutoffWatch) lookAtApplier(ctx context.Context) error {
 func (w *cutoffWatch) stopping(a flavor.ApplierStatus) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.applying, w.parallel, w.sealed = true, a.Parallel, a.Receivers == 0
+	w.applying = true
+	w.parallel = a.Parallel
+	w.sealed = a.Receivers == 0
 }
 
 // noticeStop examines the next transaction once MariaDB's parallel applier has stopped, whoever has stopped it. Such an
@@ -210,7 +212,9 @@ func (w *cutoffWatch) forget() (abandoned bool) {
 		_ = w.current.Close()
 	}
 	abandoned = w.applying && w.parallel
-	w.current, w.pending, w.applying = nil, nil, false
+	w.current = nil
+	w.pending = nil
+	w.applying = false
 	return abandoned
 }
 

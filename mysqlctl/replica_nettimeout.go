@@ -69,7 +69,9 @@ func (a *attaching) observe(r *ReplicaStatus, now time.Time) (next int, change b
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if source := net.JoinHostPort(r.SourceHost, strconv.Itoa(r.SourcePort)); source != a.source {
-		a.source, a.since, a.next = source, time.Time{}, 0
+		a.source = source
+		a.since = time.Time{}
+		a.next = 0
 	}
 	switch {
 	case r.IOState == "No":

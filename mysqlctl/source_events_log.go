@@ -134,7 +134,9 @@ func parseEventStatement(schema, query string) (st eventStatement, ok bool) {
 	}
 	st.ifNotExists = l.Accept("IF") && l.Accept("NOT") && l.Accept("EXISTS")
 	st.event = readEventName(&l, schema)
-	st.renamed, st.sets, st.enabled = st.event, create, create
+	st.renamed = st.event
+	st.sets = create
+	st.enabled = create
 	for l.Peek().Kind != sqllex.End && !l.Accept("DO") && !l.Accept("COMMENT") {
 		switch {
 		case l.Accept("RENAME") && l.Accept("TO"):

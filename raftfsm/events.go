@@ -93,7 +93,10 @@ func (e *Event) addLevel2Fields(s *State, c Command) {
 	case CmdRemoveMember, CmdMaintain:
 		e.Node = c.Node
 	case CmdPromote, CmdSettle:
-		e.Node, e.Loss, e.Outage, e.Steps = s.Primary, c.Lossy, c.Outage, c.Steps
+		e.Node = s.Primary
+		e.Loss = c.Lossy
+		e.Outage = c.Outage
+		e.Steps = c.Steps
 	case CmdRequest:
 		e.Outcome = GivenUp
 		if c.Request != nil {
@@ -112,7 +115,9 @@ func (e *Event) addLevel3Fields(s, before *State, c Command) {
 	case CmdRemoveMember:
 		e.Name = before.Name(c.Node)
 	case CmdRevoke:
-		e.Name, e.Cause, e.Reason = s.switchoverTarget(), c.Cause, c.Why
+		e.Name = s.switchoverTarget()
+		e.Cause = c.Cause
+		e.Reason = c.Why
 	case CmdPromote:
 		e.Name, e.Acks = s.Name(s.Primary), s.ackSet()
 	case CmdSettle:

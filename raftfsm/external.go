@@ -52,8 +52,16 @@ func (s mutation) setExternal(c Command) string {
 	s.External = &o
 	if back {
 		s.History[len(s.History)-1].Why = s.Why
-		s.Phase, s.Why, s.Cause, s.Request = PhaseNone, "", "", nil
-		s.Primary, s.PrimaryUUID, s.Ackers, s.K, s.Left, s.Floor = "", "", nil, 0, nil, c.Floor
+		s.Phase = PhaseNone
+		s.Why = ""
+		s.Cause = ""
+		s.Request = nil
+		s.Primary = ""
+		s.PrimaryUUID = ""
+		s.Ackers = nil
+		s.K = 0
+		s.Left = nil
+		s.Floor = c.Floor
 	}
 	return ""
 }
@@ -86,7 +94,8 @@ func (s mutation) cutover(index uint64, c Command) string {
 	if c.Request != nil {
 		s.Request.Chain = c.Request.Chain
 	}
-	s.FormerExternal, s.External = s.External, nil
+	s.FormerExternal = s.External
+	s.External = nil
 	if !slices.Contains(s.Targets, c.Primary) { // other members have already been ordered to acknowledge the new primary's commits
 		s.Targets = append(s.Targets, c.Primary)
 		slices.Sort(s.Targets)
@@ -104,7 +113,9 @@ func (s *State) cutsOver() bool {
 func (s State) WithReceiverAsPrimary() State {
 	if s.External != nil {
 		m, _ := s.Member(s.External.Receiver)
-		s.Primary, s.PrimaryUUID, s.Phase = m.ID, m.ServerUUID, PhaseSettled
+		s.Primary = m.ID
+		s.PrimaryUUID = m.ServerUUID
+		s.Phase = PhaseSettled
 	}
 	return s
 }
@@ -147,14 +158,16 @@ func (d *decider) reconcileExternal() {
 	d.accounts.createOnReceiver(p)
 	received := d.s.WithReceiverAsPrimary()
 	below := newDecider(&received, d.v)
-	below.out, below.recheckIn = d.out, d.recheckIn
+	below.out = d.out
+	below.recheckIn = d.recheckIn
 	received.Ackers = below.futureAckers(p)
 	for _, m := range d.s.DataMembers() {
 		if m.ID != o.Receiver {
 			below.replication.reconcile(p, m)
 		}
 	}
-	d.out, d.recheckIn = below.out, below.recheckIn
+	d.out = below.out
+	d.recheckIn = below.recheckIn
 	d.membership.transferLeadership()
 }
 

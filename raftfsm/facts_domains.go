@@ -99,7 +99,8 @@ func MayRelaxOrder(s *State, order Token, sourceUUID string) bool {
 func (d *facts) prepareOrder(x sealed) Order {
 	o := Order{To: x.m.ID, Op: OpPrepare}
 	if d.mayRemoveNoOps(x.m.ID) {
-		o.Discard, o.Keep = true, x.a.Executed
+		o.Discard = true
+		o.Keep = x.a.Executed
 	}
 	return o
 }

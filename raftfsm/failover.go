@@ -140,7 +140,9 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 			ask.Former = false
 		}
 		if d.s.At(levelNoOps) {
-			ask.Keep, ask.UUID = d.s.Floor, cmp.Or(d.s.PrimaryUUID, "none") // "none" keeps UUID from being empty in the first epoch
+			// "none" keeps UUID from being empty in the first epoch
+			ask.Keep = d.s.Floor
+			ask.UUID = cmp.Or(d.s.PrimaryUUID, "none")
 		}
 		switch {
 		case primarySeal == nil:

@@ -275,7 +275,8 @@ func (d failoverPlanner) restartDelay(id NodeID) time.Duration {
 	n := 0
 	for i, r := range slices.Backward(d.s.History) {
 		if i == len(d.s.History)-1 { // the epoch that is being closed
-			r.Cause, r.Why = d.s.Cause, d.s.Why
+			r.Cause = d.s.Cause
+			r.Why = d.s.Why
 		}
 		if r.Primary != id || !DecodeCause(r.Cause, r.Why).crash() {
 			break

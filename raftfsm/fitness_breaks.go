@@ -93,13 +93,15 @@ func (s mutation) setBreak(index uint64, c Command) string {
 	}
 	b := Break{ID: c.Break.ID, Code: c.Break.Code, Text: c.Break.Text, Loading: c.Break.Loading, Index: index}
 	if s.Break != nil {
-		b.Reset, b.Lost = s.Break.Reset, s.Break.Lost && len(s.Break.Outdated) > 0
+		b.Reset = s.Break.Reset
+		b.Lost = s.Break.Lost && len(s.Break.Outdated) > 0
 	}
 	if b.Code == coded.CodeGTIDReset {
 		if b.Reset != b.ID {
 			s.fork(history.Reset, c.At, gtid.Set{})
 		}
-		b.Reset, s.Floor = b.ID, c.Floor
+		b.Reset = b.ID
+		s.Floor = c.Floor
 		s.dropCheckpoint(s.Primary)
 	}
 	for _, m := range s.LogMembers() {
@@ -135,7 +137,10 @@ func (s mutation) adoptPrimary(index uint64) {
 		return
 	}
 	b := s.Break
-	b.Lost, b.Loading, b.Index, b.Outdated = true, false, index, nil
+	b.Lost = true
+	b.Loading = false
+	b.Index = index
+	b.Outdated = nil
 	for _, m := range s.DataMembers() {
 		if m.ID != s.Primary {
 			b.Outdated = append(b.Outdated, Acker{Node: m.ID, ServerUUID: m.ServerUUID})

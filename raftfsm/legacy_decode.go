@@ -27,7 +27,8 @@ func (e Event) Decoded() Event {
 		e.Name, _, _ = strings.Cut(strings.TrimPrefix(e.Text, textPromoting), textForEpoch)
 		_, acks, _ := strings.Cut(e.Text, ", ")
 		acks, loss, _ := strings.Cut(acks, "; ")
-		e.Acks, e.Loss = decodeAcks(acks), e.Loss || loss == textMayLose
+		e.Acks = decodeAcks(acks)
+		e.Loss = e.Loss || loss == textMayLose
 	case e.Kind == CmdSettle && e.Name == "":
 		e.Name, _, _ = strings.Cut(e.Text, textIsPrimary)
 	case e.Kind == CmdAcks && e.Acks == nil:

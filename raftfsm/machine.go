@@ -137,7 +137,8 @@ func (s mutation) bootstrap(index uint64, c Command) string {
 		return "already founded"
 	}
 	s.Cluster, s.Policy, s.AgentPassword, s.Level = c.Cluster, *c.Policy, c.AgentPassword, c.Level
-	s.External, s.Histories = c.External, c.Histories
+	s.External = c.External
+	s.Histories = c.Histories
 	for _, r := range c.Records {
 		if why := s.putRecord(index, Command{SharedRecord: &r}); why != "" {
 			return why
@@ -179,7 +180,8 @@ func (s mutation) putMember(c Command) string {
 		s.Members = slices.Insert(s.Members, i, m)
 	}
 	if s.Founder == "" && !m.Witness {
-		s.Founder, s.Flavor = m.ID, c.Flavor
+		s.Founder = m.ID
+		s.Flavor = c.Flavor
 	}
 	s.Version++
 	return ""
@@ -225,8 +227,11 @@ func (s mutation) revoke(index uint64, c Command) string {
 	if s.Phase == PhaseRevoke {
 		return "already being closed"
 	}
-	s.Phase, s.PhaseIndex = PhaseRevoke, index
-	s.Why, s.Cause, s.Intent = c.Why, c.Cause, nil
+	s.Phase = PhaseRevoke
+	s.PhaseIndex = index
+	s.Why = c.Why
+	s.Cause = c.Cause
+	s.Intent = nil
 	return ""
 }
 
@@ -263,8 +268,13 @@ func (s mutation) promote(index uint64, c Command) string {
 		s.LossForgotten = s.LossForgotten || slices.ContainsFunc(s.History[:n], func(r EpochRecord) bool { return r.Lossy || r.Async })
 		s.History = slices.Delete(s.History, 0, n)
 	}
-	s.Epoch, s.Primary, s.PrimaryUUID = c.Epoch, c.Primary, c.PrimaryUUID
-	s.Ackers, s.K, s.Floor, s.Left = sortAckers(c.Ackers), c.K, c.Floor, nil
+	s.Epoch = c.Epoch
+	s.Primary = c.Primary
+	s.PrimaryUUID = c.PrimaryUUID
+	s.Ackers = sortAckers(c.Ackers)
+	s.K = c.K
+	s.Floor = c.Floor
+	s.Left = nil
 	for i, m := range s.Members { // an acker may have a new server_uuid, for example after a truncation
 		if a, acker := s.Acker(m.ID); acker {
 			if s.At(LevelKeepsLog) && a.ServerUUID != m.ServerUUID { // the member's data may have been wiped, so its checkpoint no longer applies
@@ -278,8 +288,10 @@ func (s mutation) promote(index uint64, c Command) string {
 	if c.Lossy && s.At(levelBreaks) {
 		s.LossAt = c.At
 	}
-	s.Phase, s.PhaseIndex = PhasePromote, index
-	s.Request, s.Final = nil, nil
+	s.Phase = PhasePromote
+	s.PhaseIndex = index
+	s.Request = nil
+	s.Final = nil
 	if w, ok := s.RebuildRequest(s.Primary); ok {
 		s.recordResult(RebuildResult{Recipient: s.Primary, Request: w.Index, Err: "it became the primary", At: c.At})
 	}
@@ -290,7 +302,10 @@ func (s mutation) settle(index uint64, c Command) string {
 	if s.Phase != PhasePromote || c.Epoch != s.Epoch {
 		return "nothing to settle"
 	}
-	s.Phase, s.PhaseIndex, s.Why, s.Cause = PhaseSettled, index, "", ""
+	s.Phase = PhaseSettled
+	s.PhaseIndex = index
+	s.Why = ""
+	s.Cause = ""
 	return ""
 }
 
@@ -327,7 +342,9 @@ func (s mutation) setAcks(c Command) string {
 			s.updateMember(a.Node, func(m *Member) { m.RebuildsFailed, m.FailedCode = 0, "" }) // the node is healthy again
 		}
 	}
-	s.Ackers, s.K, s.Intent = sortAckers(c.Ackers), c.K, nil
+	s.Ackers = sortAckers(c.Ackers)
+	s.K = c.K
+	s.Intent = nil
 	s.Left = slices.DeleteFunc(s.Left, func(l Left) bool { return s.IsAcker(l.Node) })
 	slices.SortFunc(s.Left, func(a, b Left) int { return cmp.Compare(a.Node, b.Node) })
 	// Once K rises above 0, the epoch is no longer asynchronous: the acknowledged test commit (barrier) that

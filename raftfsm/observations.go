@@ -115,7 +115,10 @@ func (obs *Observations) Reported(r *Report) (before *Report) {
 	obs.recordPauses(n, before, r)
 	n.replaced = false
 	obs.seen++
-	n.report, n.at, n.seen, n.clockBehind = r, obs.clock, obs.seen, obs.active-obs.clock
+	n.report = r
+	n.at = obs.clock
+	n.seen = obs.seen
+	n.clockBehind = obs.active - obs.clock
 	if r.Mysqld != MysqldRunning || r.Replica == nil || r.Replica.SQLError == "" {
 		n.applyingAt = obs.clock
 	}
@@ -137,7 +140,8 @@ func (obs *Observations) Sent(o Order) {
 	n := obs.node(o.To)
 	s := &sentOrder{order: o, at: obs.clock, deadline: obs.clock + shrink(obs.OrderTimeout(o), obs.slowdown)}
 	if old := n.orders[o.Op]; old != nil && old.order.Token.Epoch == o.Token.Epoch {
-		s.failed, s.earlier = old.failed, cmp.Or(old.answer, old.earlier)
+		s.failed = old.failed
+		s.earlier = cmp.Or(old.answer, old.earlier)
 	}
 	n.orders[o.Op] = s
 }
@@ -158,7 +162,9 @@ func (obs *Observations) Answered(o Order, a Answer) {
 		return
 	}
 	obs.seen++
-	s.answer, s.at, s.seen = &a, obs.clock, obs.seen
+	s.answer = &a
+	s.at = obs.clock
+	s.seen = obs.seen
 	if a.OK {
 		s.failed = 0
 	} else {
@@ -170,7 +176,8 @@ func (obs *Observations) Answered(o Order, a Answer) {
 func (obs *Observations) Checkpointed(ps []Checkpoint) {
 	for _, p := range ps {
 		n := obs.node(p.Node)
-		n.checkAt, n.checked = obs.clock, true
+		n.checkAt = obs.clock
+		n.checked = true
 	}
 }
 
@@ -190,7 +197,8 @@ func (obs *Observations) View(s *State, servers []RaftServer) View {
 		request = s.Request.Index
 	}
 	if request != obs.request {
-		obs.request, obs.requestSince = request, obs.active
+		obs.request = request
+		obs.requestSince = obs.active
 	}
 	obs.Alive(obs.self)
 	obs.history.setPrimary(s.Primary, s.PrimaryUUID)
@@ -199,7 +207,9 @@ func (obs *Observations) View(s *State, servers []RaftServer) View {
 	v.Nodes = make([]NodeView, 0, len(s.Members))
 	for _, m := range s.Members {
 		if n := obs.node(m.ID); n.failed != m.RebuildsFailed {
-			n.failed, n.failedAt, n.freeThen = m.RebuildsFailed, obs.clock, 0
+			n.failed = m.RebuildsFailed
+			n.failedAt = obs.clock
+			n.freeThen = 0
 			if n.report != nil {
 				n.freeThen = n.report.DiskFree
 			}
@@ -218,7 +228,8 @@ func (obs *Observations) View(s *State, servers []RaftServer) View {
 			n.detachedAt = obs.clock
 		}
 		nv := v.Node(a.Node)
-		nv.Detached, nv.AttachedFor = obs.clock-n.attachedAt, obs.clock-n.detachedAt
+		nv.Detached = obs.clock - n.attachedAt
+		nv.AttachedFor = obs.clock - n.detachedAt
 	}
 	obs.ackers = slices.Clone(s.Ackers)
 	return v
@@ -228,12 +239,15 @@ func (obs *Observations) nodeView(id NodeID, servers []RaftServer) NodeView {
 	n := obs.node(id)
 	nv := NodeView{ID: id, Report: n.report, Age: obs.clock, Seen: n.seen, Replaced: n.replaced, CheckpointAge: time.Hour, Applying: n.applying.Applying}
 	if n.report != nil {
-		nv.Age, nv.ReportAge = obs.clock-n.lastSeen(), obs.clock-n.at
-		nv.ApplierErrorFor, nv.RunFor = n.at-n.applyingAt, obs.clock-n.runAt
+		nv.Age = obs.clock - n.lastSeen()
+		nv.ReportAge = obs.clock - n.at
+		nv.ApplierErrorFor = n.at - n.applyingAt
+		nv.RunFor = obs.clock - n.runAt
 	}
 	nv.RealAge = nv.Age + obs.active - obs.clock - n.clockBehind
 	nv.Pause, nv.SourcePause = n.pauses.longest(obs.clock), n.source.longest(obs.clock)
-	nv.FailedAge, nv.FreeThen = obs.clock-n.failedAt, n.freeThen
+	nv.FailedAge = obs.clock - n.failedAt
+	nv.FreeThen = n.freeThen
 	if n.refusedAt > 0 {
 		nv.RefusedFor = obs.clock - n.refusedAt
 	}

@@ -61,7 +61,10 @@ func (r *Report) ChangedSince(last *Report) bool {
 // stableFields returns the report without the fields that differ in every report.
 func (r *Report) stableFields() Report {
 	same := *r
-	same.Seq, same.DiskProbeAge, same.DiskSync, same.DiskSlowFor = 0, 0, 0, 0
+	same.Seq = 0
+	same.DiskProbeAge = 0
+	same.DiskSync = 0
+	same.DiskSlowFor = 0
 	if r.Replica != nil {
 		c := *r.Replica
 		c.Silence = 0

@@ -81,9 +81,12 @@ func (m *ApplyMeter) Update(now time.Duration, executed, backlog uint64, runs bo
 		m.Rate += took.Seconds() / min(m.measured, max(took, rateWindow)).Seconds() * (float64(executed-m.executed)/took.Seconds() - m.Rate)
 	}
 	if backlog == 0 || !runs || executed != m.executed {
-		m.progressAt, m.backlogThen = now, backlog
+		m.progressAt = now
+		m.backlogThen = backlog
 	}
-	m.Backlog, m.executed, m.StalledFor = backlog, executed, now-m.progressAt
+	m.Backlog = backlog
+	m.executed = executed
+	m.StalledFor = now - m.progressAt
 }
 
 // executedHistory records what the primary had executed at which time. A replica's lag is then the age of the

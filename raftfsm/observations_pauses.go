@@ -26,7 +26,9 @@ func (p *pauseTracker) record(now, pause time.Duration) {
 		p.known = now
 	}
 	if now-p.since > pauseWindow {
-		p.since, p.older, p.newer = now, p.newer, 0
+		p.since = now
+		p.older = p.newer
+		p.newer = 0
 	}
 	p.newer = max(p.newer, pause)
 }

@@ -23,7 +23,9 @@ const (
 )
 
 func (d *planner) explain(format string, args ...any) {
-	d.out.Why, d.out.Subject, d.out.NeedsOperator = fmt.Sprintf(format, args...), "", false
+	d.out.Why = fmt.Sprintf(format, args...)
+	d.out.Subject = ""
+	d.out.NeedsOperator = false
 }
 
 // explainFor explains what one member is doing or waiting for. The text follows the member's name.

@@ -279,6 +279,7 @@ func PolicyNames() []string {
 // and nobody has paused its failover.
 func (p Policy) ForNewHosts() Policy {
 	d := DefaultPolicy()
-	p.Paused, p.PrimaryZones = d.Paused, d.PrimaryZones
+	p.Paused = d.Paused
+	p.PrimaryZones = d.PrimaryZones
 	return p
 }

@@ -72,7 +72,8 @@ func (d rebuildPlanner) autoRebuild(m Member, lease Rebuild) bool {
 		d.ensure(Order{To: m.ID, Op: OpExclude})
 	default:
 		_, lease.Copying = d.autoDonors(m)
-		lease.Recipient, lease.Donor = m.ID, donor
+		lease.Recipient = m.ID
+		lease.Donor = donor
 		d.commit(Command{Kind: CmdRebuild, Rebuild: &lease})
 	}
 	return true

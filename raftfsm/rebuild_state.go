@@ -155,7 +155,8 @@ func (s mutation) startRebuild(index uint64, c Command) string {
 	if w, _ := s.RebuildRequest(r.Recipient); w.Index != r.Request {
 		return "an operator has requested another rebuild of the recipient"
 	}
-	r.Index, r.At = index, c.At
+	r.Index = index
+	r.At = c.At
 	s.Rebuilds = append(s.Rebuilds, r)
 	slices.SortFunc(s.Rebuilds, func(a, b Rebuild) int { return cmp.Compare(a.Recipient, b.Recipient) })
 	return ""
@@ -181,7 +182,8 @@ func (s mutation) endRebuild(c Command) string {
 		s.markRebuilt(r)
 	}
 	s.updateMember(c.Node, func(m *Member) {
-		m.RebuildsFailed, m.FailedCode = failed, c.Code
+		m.RebuildsFailed = failed
+		m.FailedCode = c.Code
 		if r.Broken && failed == 0 {
 			m.RepairRebuilds++
 		}

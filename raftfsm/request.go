@@ -93,6 +93,10 @@ func (s mutation) resume(index uint64, c Command) string {
 	if s.Phase != PhaseRevoke || c.Epoch != s.Epoch || s.Request == nil || s.Request.Kind != RequestSwitchover && s.Request.Kind != RequestHandBack {
 		return "there is no switchover to abort"
 	}
-	s.Phase, s.PhaseIndex, s.Why, s.Cause, s.Request = PhaseSettled, index, "", "", nil
+	s.Phase = PhaseSettled
+	s.PhaseIndex = index
+	s.Why = ""
+	s.Cause = ""
+	s.Request = nil
 	return ""
 }

@@ -68,9 +68,14 @@ type Member struct {
 // WithRecorded returns m with the fields that the cluster maintains (password, server_uuid, maintenance and so on)
 // copied from the stored member. The other fields of m come from the host's configuration.
 func (m Member) WithRecorded(of Member) Member {
-	m.ReplicationPassword, m.ServerUUID, m.Leaving = of.ReplicationPassword, of.ServerUUID, of.Leaving
-	m.Maintenance, m.MaintainedUntil = of.Maintenance, of.MaintainedUntil
-	m.RebuildsFailed, m.FailedCode, m.RepairRebuilds = of.RebuildsFailed, of.FailedCode, of.RepairRebuilds
+	m.ReplicationPassword = of.ReplicationPassword
+	m.ServerUUID = of.ServerUUID
+	m.Leaving = of.Leaving
+	m.Maintenance = of.Maintenance
+	m.MaintainedUntil = of.MaintainedUntil
+	m.RebuildsFailed = of.RebuildsFailed
+	m.FailedCode = of.FailedCode
+	m.RepairRebuilds = of.RepairRebuilds
 	return m
 }
 

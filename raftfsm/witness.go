@@ -64,7 +64,8 @@ func (d replicationPlanner) reconcileWitness(m Member) {
 	}
 	o := Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Keep: d.s.Floor, Discard: diverged}
 	if acker {
-		o.Ack, o.UUID = true, a.ServerUUID
+		o.Ack = true
+		o.UUID = a.ServerUUID
 	}
 	d.ensure(o)
 }

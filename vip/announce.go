@@ -144,7 +144,9 @@ func (m *Manager) handleClaims(a *address, now time.Duration) {
 	}
 	if a.conflict != nil && now-a.conflictAt > conflictExpiry {
 		m.log.Info("no other host claims the virtual IP any more", "vip", a.Addr)
-		a.conflict, a.refused, a.probeUntil = nil, false, 0
+		a.conflict = nil
+		a.refused = false
+		a.probeUntil = 0
 		m.reconcile()
 	}
 }

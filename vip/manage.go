@@ -107,7 +107,9 @@ func (m *Manager) begin(a *address) {
 // markAcquired records that this host has just become the holder of the address.
 func (m *Manager) markAcquired(a *address) {
 	now := m.cfg.Boottime()
-	a.since, a.announceAt, a.contested = now, now, a.order.until+handover
+	a.since = now
+	a.announceAt = now
+	a.contested = a.order.until + handover
 }
 
 // addOrRenew adds the address or renews its lifetime.

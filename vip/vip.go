@@ -246,7 +246,10 @@ func (m *Manager) applyOrders() {
 		}
 		switch {
 		case a.order.want == drop:
-			a.conflict, a.refused, a.probeUntil, a.claimed = nil, false, 0, 0
+			a.conflict = nil
+			a.refused = false
+			a.probeUntil = 0
+			a.claimed = 0
 			m.release(a)
 		case (a.order.want == hold || a.order.want == yield) && m.leaseExpired(a):
 			m.release(a)

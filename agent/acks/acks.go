@@ -168,7 +168,8 @@ func (s *Server) Status(ctx context.Context) (mysqlctl.Status, error) {
 	if before := cmp.Or(probing, s.probe.channel.Load()); before != nil && connected {
 		st.Replica = before
 	}
-	st.ReplicaAckWanted, st.ReplicaAck = true, st.ReplicaAck || connected
+	st.ReplicaAckWanted = true
+	st.ReplicaAck = st.ReplicaAck || connected
 	if connected && st.Replica != nil {
 		if limit.Slows {
 			s.throttle.report(&st)

@@ -251,14 +251,17 @@ type failures struct {
 func (f *failures) add(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.err, f.pause = err, min(max(2*f.pause, retryFirst), retryMax)
+	f.err = err
+	f.pause = min(max(2*f.pause, retryFirst), retryMax)
 	f.until = time.Now().Add(f.pause)
 }
 
 func (f *failures) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.err, f.pause, f.until = nil, 0, time.Time{}
+	f.err = nil
+	f.pause = 0
+	f.until = time.Time{}
 }
 
 func (f *failures) last() error {

@@ -42,7 +42,8 @@ func (s *Server) Run(ctx context.Context) error {
 	steps, cut := context.WithCancel(serving)
 	defer cut()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(stepGrace, cut) })()
-	s.used, s.consistent = time.Now(), time.Now()
+	s.used = time.Now()
+	s.consistent = time.Now()
 	for ctx.Err() == nil {
 		var exited <-chan struct{}
 		var again <-chan time.Time // a hung mysqld produces no status polls

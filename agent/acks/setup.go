@@ -50,7 +50,9 @@ func OpenWitness(env *component.Env, sourceTLS SourceTLS) (component.Component, 
 	if err != nil {
 		return nil, nil, err
 	}
-	cfg.Host, cfg.Port, cfg.ServerID = env.Config.MySQL.Host, env.Config.MySQL.Port, env.ServerID
+	cfg.Host = env.Config.MySQL.Host
+	cfg.Port = env.Config.MySQL.Port
+	cfg.ServerID = env.ServerID
 	cfg.Held = func() gtid.Set { return heldByAll(env.Cluster.State()) }
 	l, err := agentlog.Open(cfg)
 	if err != nil {

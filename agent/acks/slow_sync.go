@@ -30,7 +30,8 @@ func (s *Slow) Observe(now time.Time, sync time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if slow := sync >= mysqlctl.SlowSync || s.slow && sync >= fastSync; sync > 0 && slow != s.slow && now.Sub(s.at) >= minSwitchInterval {
-		s.slow, s.at = slow, now
+		s.slow = slow
+		s.at = now
 	}
 	return s.slow
 }

@@ -103,7 +103,8 @@ func (n *stateFile) change(v stateValue) error {
 		}
 		return n.timeoutError()
 	}
-	n.value, n.stored = v, false
+	n.value = v
+	n.stored = false
 	n.pending++
 	n.mu.Unlock()
 	done := make(chan error, 1)

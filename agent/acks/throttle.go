@@ -89,7 +89,8 @@ func (p *throttle) delay(now time.Time, transactions int) time.Duration {
 	pause := min(due.Sub(now), p.longest, maxPause)
 	p.lastAck = now.Add(pause)
 	if pause >= shownPause {
-		p.pause, p.slowUntil = pause, p.lastAck
+		p.pause = pause
+		p.slowUntil = p.lastAck
 	}
 	return max(pause, 0)
 }
@@ -114,7 +115,9 @@ func (p *throttle) yield(now time.Time) {
 func (p *throttle) release() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.speed, p.yields, p.slowFrom = 0, time.Time{}, p.slowUntil
+	p.speed = 0
+	p.yields = time.Time{}
+	p.slowFrom = p.slowUntil
 }
 
 // observe measures the applier's speed and its backlog.
@@ -145,7 +148,8 @@ func (p *throttle) observe(now time.Time, executed, backlog uint64, runs bool, l
 	p.wasBlocked = p.wasBlocked && takeover > p.target
 	switch {
 	case limit.Switchover:
-		p.target, p.minShare = switchoverBacklog, switchoverShare
+		p.target = switchoverBacklog
+		p.minShare = switchoverShare
 	case p.wasBlocked:
 		p.minShare = blockedShare
 	default:

@@ -56,7 +56,8 @@ func (m *speedMeter) update(now time.Time, executed, backlog uint64, runs bool) 
 
 func (m *speedMeter) restart(from appliedAt) {
 	m.polls = []appliedAt{from}
-	m.intervals, m.transactions = 0, 0
+	m.intervals = 0
+	m.transactions = 0
 }
 
 // trustedPause returns the longest delay that the measurements justify. A few slow transactions say little about those

@@ -37,7 +37,9 @@ func (b *behaviour) current(ctx context.Context) *mysqlctl.Behaviour {
 	ctx, cancel := context.WithTimeout(ctx, backup.RecordEvery/2)
 	defer cancel()
 	if now, err := b.admin.Behaviour(ctx, time.Now().UTC().Year()); err == nil { // mysqld may still be starting
-		b.last, b.pid, b.read = &now, pid, time.Now()
+		b.last = &now
+		b.pid = pid
+		b.read = time.Now()
 	}
 	return b.last
 }

@@ -95,7 +95,10 @@ func (p *recoveryPoint) relist(ctx context.Context, logs archive.Reach) bool {
 		p.log.Debug("cannot list the backups for the recovery point", "err", c.Unread)
 		return false
 	}
-	p.listed, p.base, p.ranges, p.lastTest = c.Contents, logs, nil, nil
+	p.listed = c.Contents
+	p.base = logs
+	p.ranges = nil
+	p.lastTest = nil
 	for _, h := range plan.Histories(&p.listed, p.history.ID) {
 		for _, r := range h.Ranges[max(0, len(h.Ranges)-maxRanges):] {
 			if h.Chosen {

@@ -150,7 +150,9 @@ func (t *Service) readLocal(ctx context.Context) (ok bool) {
 	trust := certsOf(self, c)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.own, t.ownPID, t.ownTrust = &c, pid, trust
+	t.own = &c
+	t.ownPID = pid
+	t.ownTrust = trust
 	return true
 }
 

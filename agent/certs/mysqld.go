@@ -18,7 +18,9 @@ import (
 func (t *Service) Verifying(md *mysqld.Server, admin *mysqlctl.Server) *mysqld.Server {
 	v := verified{Replica: md.Replica, Cloner: md.Cloner, Env: t.Env, admin: admin, certs: t}
 	wrapped := *md
-	wrapped.Replica, wrapped.Cloner, wrapped.Monitor = v, v, namingMonitor{md.Monitor, t}
+	wrapped.Replica = v
+	wrapped.Cloner = v
+	wrapped.Monitor = namingMonitor{md.Monitor, t}
 	return &wrapped
 }
 

@@ -76,7 +76,9 @@ type Options struct {
 
 // Open starts Raft. If it succeeds, the caller has to shut Raft down.
 func (cn *Conn) Open(o Options) (err error) {
-	cn.wire, cn.outage, cn.FSM.TooNew = o.Wire, o.Outage, o.Fail
+	cn.wire = o.Wire
+	cn.outage = o.Outage
+	cn.FSM.TooNew = o.Fail
 	cn.routers = o.Routers
 	for _, client := range []*http.Client{cn.HTTP, cn.Streams} {
 		client.Transport = &memberTransport{RoundTripper: client.Transport, fsm: cn.FSM, names: cn.Names, addressOf: cn.addressOf}

@@ -133,7 +133,10 @@ func (o *options) accept(check func(option.Set) error) error {
 	if !maps.Equal(accepted, st.Next) {
 		o.failures = failedStarts{}
 	}
-	st.Revision, st.Wanted, st.Next, st.Rejected = section.Revision(), wanted, accepted, rejected
+	st.Revision = section.Revision()
+	st.Wanted = wanted
+	st.Next = accepted
+	st.Rejected = rejected
 	o.save(st)
 	return nil
 }

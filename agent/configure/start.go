@@ -63,7 +63,9 @@ func (f *failedStarts) choose(st host.ClusterOptions) option.Set {
 }
 
 func (f *failedStarts) add(used option.Set, st host.ClusterOptions, cause error) {
-	f.tried, f.cause, f.next = append(f.tried, used), cmp.Or(f.cause, cause), nil
+	f.tried = append(f.tried, used)
+	f.cause = cmp.Or(f.cause, cause)
+	f.next = nil
 	next, named := withoutBlamed(used, st.Started, cause)
 	switch {
 	case mysqlctl.LacksZone(cause) && used[zoneOption] != st.Live[zoneOption]: // reconcile sets it once the tables have it

@@ -96,7 +96,11 @@ func (c *Coordinator) Lead(ctx context.Context) {
 	first := c.FSM.State()
 	c.mu.Lock()
 	c.began = c.Now()
-	c.seen, c.proven, c.activity, c.subject, c.tracker = raftfsm.NewObservations(c.Self, 0), c.began, "", "", outageTracker{}
+	c.seen = raftfsm.NewObservations(c.Self, 0)
+	c.proven = c.began
+	c.activity = ""
+	c.subject = ""
+	c.tracker = outageTracker{}
 	c.tracker.setPrimary(first.Primary, c.began)
 	c.mu.Unlock()
 	c.Log.Info("coordinating")

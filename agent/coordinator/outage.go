@@ -68,7 +68,11 @@ func (g *outageTracker) since(began time.Time) []raftfsm.Step {
 
 func (g *outageTracker) setPrimary(primary raftfsm.NodeID, now time.Time) {
 	if g.primary != primary {
-		g.primary, g.known, g.alive, g.lost, g.diskFailed = primary, now, time.Time{}, time.Time{}, time.Time{}
+		g.primary = primary
+		g.known = now
+		g.alive = time.Time{}
+		g.lost = time.Time{}
+		g.diskFailed = time.Time{}
 		g.timed, g.lastEvent = false, time.Time{}
 	}
 }
@@ -135,7 +139,10 @@ func (g *outageTracker) closing(s *raftfsm.State, now time.Time) {
 		g.sealSent = time.Time{}
 		return // the new primary failed before its promotion was complete, so the same outage continues
 	}
-	g.closed, g.downBefore, g.sealSent, g.steps = s.Epoch, 0, time.Time{}, nil
+	g.closed = s.Epoch
+	g.downBefore = 0
+	g.sealSent = time.Time{}
+	g.steps = nil
 	last, usual := g.alive, maxSignGap
 	if last.IsZero() {
 		last = g.known

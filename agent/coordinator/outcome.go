@@ -30,7 +30,13 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 	for _, e := range o.Events {
 		o.TookMS = max(e.At-s.Events[first].At, 0)
 		end := func(exit int, code, text, next string) api.Outcome {
-			o.Done, o.Doing, o.OK, o.Exit, o.Code, o.Text, o.Next = true, "", exit == coded.ExitOK, exit, code, text, next
+			o.Done = true
+			o.Doing = ""
+			o.OK = exit == coded.ExitOK
+			o.Exit = exit
+			o.Code = code
+			o.Text = text
+			o.Next = next
 			return o
 		}
 		switch e.Kind {
@@ -85,9 +91,15 @@ func Removal(s *raftfsm.State, index uint64, id raftfsm.NodeID, doing string) ap
 	case s.LastEvent() < index:
 		o.Doing = "waiting for Raft to replicate the request to this agent"
 	case !ok:
-		o.Done, o.OK, o.Doing, o.Text = true, true, "", "the node was removed"
+		o.Done = true
+		o.OK = true
+		o.Doing = ""
+		o.Text = "the node was removed"
 	case !m.Leaving:
-		o.Done, o.Doing, o.Exit, o.Code = true, "", coded.ExitFailed, coded.CodeGivenUp
+		o.Done = true
+		o.Doing = ""
+		o.Exit = coded.ExitFailed
+		o.Code = coded.CodeGivenUp
 		o.Text = m.Name + " is no longer being removed"
 	}
 	return o

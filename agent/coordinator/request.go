@@ -48,7 +48,9 @@ func (c *Coordinator) ask(ctx context.Context, kind raftfsm.RequestKind, in api.
 		}
 		switch {
 		case no.Code == coded.CodeAlready:
-			b.Already, b.Text, b.Plan = true, no.Text, []string{}
+			b.Already = true
+			b.Text = no.Text
+			b.Plan = []string{}
 			return nil, nil
 		case no.Code != "":
 			return nil, refusalError(no)

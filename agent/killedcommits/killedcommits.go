@@ -102,13 +102,17 @@ func (svc *service) step() {
 		rec.Lost, svc.dirty = gtid.Set{}, rec.Epoch != 0
 	}
 	if seen := svc.seen.Swap(nil); seen != nil {
-		rec.Epoch, rec.Doubted, svc.dirty = seen.Epoch, seen.Doubted, true
+		rec.Epoch = seen.Epoch
+		rec.Doubted = seen.Doubted
+		svc.dirty = true
 	}
 	lost := svc.survivors()
 	if rec.Epoch != 0 {
 		if s := svc.Cluster.State(); s.Epoch > rec.Epoch && s.Phase == raftfsm.PhaseSettled {
 			lost = lost.Union(rec.Doubted.Beyond(s.Floor))
-			rec.Epoch, rec.Doubted, svc.dirty = 0, gtid.Set{}, true
+			rec.Epoch = 0
+			rec.Doubted = gtid.Set{}
+			svc.dirty = true
 		}
 	}
 	if !rec.Lost.Contains(lost) {

@@ -38,14 +38,16 @@ func (e *examined) forget() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.generation++
-	e.read, e.noOps = gtid.Set{}, gtid.Set{}
+	e.read = gtid.Set{}
+	e.noOps = gtid.Set{}
 }
 
 func (e *examined) fill(r *raftfsm.Report) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	read := e.read
-	r.Examined, r.NoOps = &read, e.noOps
+	r.Examined = &read
+	r.NoOps = e.noOps
 }
 
 func (e *examined) known(set gtid.Set) (noOps gtid.Set, all bool, generation int) {

@@ -127,7 +127,10 @@ func (e *executor) prepare(ctx context.Context, o raftfsm.Order, a *raftfsm.Answ
 	if err != nil {
 		return err
 	}
-	a.Executed, a.Received, a.ServerUUID, a.Running = executed, st.Received, st.ServerUUID, true
+	a.Executed = executed
+	a.Received = st.Received
+	a.ServerUUID = st.ServerUUID
+	a.Running = true
 	return e.reportIfUnverified(ctx)
 }
 
@@ -511,7 +514,10 @@ func (e *executor) startFormerPrimary(ctx context.Context, o raftfsm.Order, a *r
 	if err != nil {
 		return err
 	}
-	a.Executed, a.Received, a.ServerUUID, a.Running = st.Executed, st.Received, st.ServerUUID, true
+	a.Executed = st.Executed
+	a.Received = st.Received
+	a.ServerUUID = st.ServerUUID
+	a.Running = true
 	if s := e.tokens.Now(); s.Role == lease.RolePrimary && (s.PrimaryEpoch >= o.Token.Epoch || !st.SuperReadOnly) {
 		return nil // it is the current primary or still writable, so it keeps its role
 	}

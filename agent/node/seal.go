@@ -215,7 +215,10 @@ func (e *executor) applierError(ctx context.Context, pos mysqlctl.Position, a *r
 }
 
 func answerPosition(a *raftfsm.Answer, pos mysqlctl.Position) {
-	a.Executed, a.Received, a.ServerUUID, a.Running = pos.Executed, pos.Received, pos.ServerUUID, true
+	a.Executed = pos.Executed
+	a.Received = pos.Received
+	a.ServerUUID = pos.ServerUUID
+	a.Running = true
 }
 
 // sealPrimary makes the primary read-only, with no commit in progress. If that fails, it kills mysqld, because
@@ -370,6 +373,9 @@ func (e *executor) answerOffline(a *raftfsm.Answer) error {
 	if uuid == "" {
 		return errors.New("read the GTID set of the stopped mysqld: its data directory has no server_uuid")
 	}
-	a.Executed, a.Received, a.ServerUUID, a.Running = set, gtid.Set{}, uuid, false
+	a.Executed = set
+	a.Received = gtid.Set{}
+	a.ServerUUID = uuid
+	a.Running = false
 	return nil
 }

@@ -41,7 +41,8 @@ func (e *executor) dispatchWitness(ctx context.Context, o raftfsm.Order, a *raft
 			}
 		}
 		a.Executed, a.ServerUUID = l.Position()
-		a.Received, a.Running = a.Executed, true
+		a.Received = a.Executed
+		a.Running = true
 		return nil
 	case raftfsm.OpFollow:
 		if o.Source == nil {

@@ -42,7 +42,9 @@ func changeMessage(s *raftfsm.State, at int) (Message, bool) {
 	}
 	m := Message{Event: Failover, Code: coded.CodeFailover, Severity: api.Warning, Former: h.former, Outage: e.Outage, Since: time.UnixMilli(e.At).UTC()}
 	if h.asked {
-		m.Event, m.Code, m.Severity = Switchover, coded.CodeSwitchover, api.Info
+		m.Event = Switchover
+		m.Code = coded.CodeSwitchover
+		m.Severity = api.Info
 	}
 	m.Primary = e.Decoded().Name
 	m.Node, m.Next = m.Primary, codes.Do(m.Code, m.Primary)

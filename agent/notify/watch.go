@@ -148,7 +148,11 @@ func (s *observation) queue(now time.Time, b *Outbox, primary string) {
 		if until.Before(since) {
 			until = now.UTC()
 		}
-		m.Event, m.Severity, m.What, m.Since, m.Until = Gone, r.Severity, r.What, since, &until
+		m.Event = Gone
+		m.Severity = r.Severity
+		m.What = r.What
+		m.Since = since
+		m.Until = &until
 		r.Severity, r.Since, r.What = "", until.UnixMilli(), ""
 	case !known && len(b.Reported) >= maxReported:
 		return

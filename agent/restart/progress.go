@@ -20,7 +20,9 @@ type progress struct {
 func (p *progress) enter(stage raftfsm.RestartStage) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.stage, p.since, p.running = stage, time.Now(), false
+	p.stage = stage
+	p.since = time.Now()
+	p.running = false
 }
 
 // observe returns the stage for a report. The restart is over once a stage has lasted too long, or the new mysqld exits.

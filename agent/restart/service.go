@@ -167,7 +167,9 @@ func (svc *Service) do(n component.Node, ask api.AskMysqld) {
 		svc.Log.Warn("the requested start, stop or restart of mysqld failed", "what", ask.Do, "err", err)
 	}
 	svc.set(func(d *api.MysqldDone) {
-		d.Done, d.Doing, svc.interrupt = true, "", nil
+		d.Done = true
+		d.Doing = ""
+		svc.interrupt = nil
 		if err != nil {
 			d.Failed, d.Exit = err.Error(), coded.ExitCode(err)
 		}

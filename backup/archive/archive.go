@@ -342,7 +342,9 @@ func (a *Archive) event(ctx context.Context, s binlog.Event) error {
 			return failed(err)
 		}
 		a.begun = *s.Begins
-		a.current, a.unsized, a.gapSince = int64(len(s.Raw)), s.Begins.Length == 0, time.Time{}
+		a.current = int64(len(s.Raw))
+		a.unsized = s.Begins.Length == 0
+		a.gapSince = time.Time{}
 	}
 	if time.Since(a.store.SyncedAt()) > syncEvery {
 		return failed(a.sync())

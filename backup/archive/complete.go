@@ -52,6 +52,8 @@ func (a *Archive) recordComplete(ctx context.Context) {
 				a.cfg.Log.Debug("cannot record that the archive has all of the primary's transactions", "err", err)
 			}
 		}
-		had, earlier, earlierAt = st.Has, r, time.Now()
+		had = st.Has
+		earlier = r
+		earlierAt = time.Now()
 	}
 }

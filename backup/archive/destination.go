@@ -73,7 +73,10 @@ func (d *destination) load(ctx context.Context) error {
 	}
 	d.lock.Lock()
 	defer d.lock.Unlock()
-	d.loaded, d.have, d.end, d.last = true, have, end, last
+	d.loaded = true
+	d.have = have
+	d.end = end
+	d.last = last
 	return nil
 }
 

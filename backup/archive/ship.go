@@ -51,7 +51,10 @@ func (a *Archive) destinations(id string) (dir, bucket *destination) {
 	defer s.mu.Unlock()
 	if id != "" && id != s.id {
 		source := cutter{dir: Dir(a.spool(id)), work: a.work(), recipients: a.cfg.Recipients, line: a.cfg.Line}
-		s.id, s.inDir, s.uploaded, s.inBucket = id, Status{}, Status{}, state{}
+		s.id = id
+		s.inDir = Status{}
+		s.uploaded = Status{}
+		s.inBucket = state{}
 		s.dir = &destination{Stored: Dir(a.cfg.Dir).stored(""), source: source}
 		source.dir = Dir(a.cfg.Dir)
 		if a.cfg.Bucket != nil {

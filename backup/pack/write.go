@@ -61,7 +61,9 @@ func addTar(runs []run, lastPart bool) (after []byte, err error) {
 		if r.Offset == 0 {
 			h := tar.Header{Typeflag: tar.TypeReg, Name: r.Path, Size: r.entry.Size, Mode: 0o640, ModTime: now}
 			if r.entry.Dir {
-				h.Typeflag, h.Name, h.Mode = tar.TypeDir, r.Path+"/", 0o750
+				h.Typeflag = tar.TypeDir
+				h.Name = r.Path + "/"
+				h.Mode = 0o750
 			}
 			if err := tar.NewWriter(before).WriteHeader(&h); err != nil {
 				return nil, fmt.Errorf("%s: %w", r.Path, err)

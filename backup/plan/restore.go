@@ -139,7 +139,11 @@ func (t *tree) subject(req *Request) (tip *branch, err error) {
 	req.NamedLogs = unnamed
 	if unnamed {
 		for _, b := range t.branches {
-			b.archives, b.doubtful, b.forks, b.archived, b.ended = nil, nil, nil, gtid.Set{}, ""
+			b.archives = nil
+			b.doubtful = nil
+			b.forks = nil
+			b.archived = gtid.Set{}
+			b.ended = ""
 		}
 		tip.archives = []*archive.Index{&t.Archives[0]}
 	}
@@ -279,7 +283,8 @@ func (t *tree) noBackup(r route, req *Request) *coded.Error {
 func (r route) judge(w *walk, req *Request) (p Plan, flaw *coded.Error) {
 	p = Plan{Backup: *w.Backup, Stages: w.stages, Stops: w.found, Set: w.have, Moment: w.moment()}
 	if !req.Until.Time.IsZero() {
-		p.Later, p.Misdated = w.times.since(w.Backup), w.until.Misdated
+		p.Later = w.times.since(w.Backup)
+		p.Misdated = w.until.Misdated
 	}
 	for _, k := range r[w.at].backups {
 		if k.Damage != "" && !k.Began.Before(w.Began) && !tooLate(k, req.Until) {
@@ -305,7 +310,8 @@ func (r route) judge(w *walk, req *Request) (p Plan, flaw *coded.Error) {
 		}
 	}
 	if short != nil {
-		p.Short, p.Damaged = short.text, short.damaged
+		p.Short = short.text
+		p.Damaged = short.damaged
 		flaw = coded.Refused(short.code, "%s", short.text).WithHint(fallbackHint)
 		if w.reach.After(w.Copied) {
 			flaw = flaw.WithHint("the logs are intact up to --until %s; %s", w.reach.UTC().Format(time.RFC3339Nano), fallbackHint)

@@ -41,7 +41,8 @@ func routeOf(line []*branch) (r route) {
 			break
 		}
 		if b.Cause == history.Restore {
-			l.left, l.restored = earlier(b.RestoredTo, l.left), true
+			l.left = earlier(b.RestoredTo, l.left)
+			l.restored = true
 		} else {
 			l.left = earlier(b.Began, l.left)
 		}
@@ -99,7 +100,8 @@ type walk struct {
 
 // follow walks from w.start until the stop point is found or the logs end.
 func (r route) follow(w walk) *walk {
-	w.have, w.stages = w.Set, [][]Step{nil}
+	w.have = w.Set
+	w.stages = [][]Step{nil}
 	w.until.Misdated = w.times.misdated(w.Backup)
 	for i := w.leg; i < len(r) && !w.found; i++ {
 		l := &r[i]
@@ -158,7 +160,8 @@ func (w *walk) advance(l *leg, x *archive.Index, next *int) (moved bool) {
 		if last := len(w.stages) - 1; !w.dry {
 			w.stages[last] = append(w.stages[last], step)
 		}
-		w.have, moved = w.have.Union(after), true
+		w.have = w.have.Union(after)
+		moved = true
 		w.found = !w.until.GTID.IsEmpty() && after.Contains(w.until.GTID) || !w.until.Time.IsZero() && timed && !log.Last.Before(w.until.Limit(after))
 	}
 	w.newest = later(w.newest, newest)

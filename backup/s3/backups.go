@@ -74,7 +74,9 @@ func (s *Store) describe(ctx context.Context, name string, files map[string]obje
 	case err != nil:
 		return k, err
 	}
-	k.Manifest, k.State, k.At = m, xtra.BackupWhole, m.Ended
+	k.Manifest = m
+	k.State = xtra.BackupWhole
+	k.At = m.Ended
 	if manifest.at.After(k.At) {
 		k.At = manifest.at
 	}

@@ -67,7 +67,9 @@ func (n *needs) find(ctx context.Context, cfg *Config, store backup.Store) []str
 			reasons = append(reasons, misdatedReason)
 		}
 	}
-	n.others, n.events, n.checked = foreignBackups(c, from.Running), now, time.Time{}
+	n.others = foreignBackups(c, from.Running)
+	n.events = now
+	n.checked = time.Time{}
 	n.hadBackup = n.hadBackup || len(own) > 0
 	if len(reasons) == 0 && c.Unread == nil {
 		n.checked = time.Now()

@@ -99,7 +99,10 @@ func (t Table) obstacle() string {
 
 // withhold removes all SQL from the result, and explains the failure of its test.
 func (j *Job) withhold(result *Result, cause error) error {
-	result.SQL, result.Withheld, result.Tested, result.Altered = "", true, false, nil
+	result.SQL = ""
+	result.Withheld = true
+	result.Tested = false
+	result.Altered = nil
 	for _, t := range result.Tables {
 		if t.Difference != nil {
 			t.Difference.Insert, t.Difference.Update = "", ""

@@ -119,7 +119,10 @@ func (j *Job) observe(ctx context.Context) (*view, error) {
 	v.answers = survey(ctx, j.secrets().String(), addresses)
 	for _, ping := range v.pings {
 		if m := v.pods[ping.Name]; m != nil && m.address == ping.Address {
-			m.agent, m.problem, m.initializing = ping, "", false // the kubelet reports late
+			// The kubelet reports late.
+			m.agent = ping
+			m.problem = ""
+			m.initializing = false
 		}
 	}
 	return v, nil

@@ -20,7 +20,9 @@ func (s *Sandbox) spawn(logFile string, args ...string) error {
 	}
 	defer log.Close()
 	cmd := exec.Command(s.Binary, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = filepath.Dir(logFile), log, log
+	cmd.Dir = filepath.Dir(logFile)
+	cmd.Stdout = log
+	cmd.Stderr = log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		return err

@@ -133,7 +133,9 @@ func (n *node) planSecret(p *Plan) (err error) {
 		return err
 	}
 	text := "create the cluster's secret in "
-	c.Secret, c.SecretFile, c.SecretPath = wire.NewSecret(), "", path
+	c.Secret = wire.NewSecret()
+	c.SecretFile = ""
+	c.SecretPath = path
 	if n.SecretFile != "" || len(n.Join)+len(c.Join) > 0 || n.member() || n.Restore != nil && n.Restore.Replace {
 		text = "store the cluster's secret in "
 		c.Secret, err = n.secret("the cluster's secret (" + secretFile + " on its hosts)")

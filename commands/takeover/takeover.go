@@ -205,12 +205,16 @@ func (t *Takeover) decide(st mysqlctl.Status) error {
 		return coded.Refused(coded.CodeIsPrimary, "this mysqld accepts writes, so it cannot join a cluster").
 			WithHint("run `ha cutover` on the cluster first: the cutover makes this server read-only and waits until the cluster has all its transactions")
 	case join:
-		t.Role, t.Begin, t.Writers = "read-only: the cluster continues from this server's last transaction", BeginJoin, "notice nothing"
+		t.Role = "read-only: the cluster continues from this server's last transaction"
+		t.Begin = BeginJoin
+		t.Writers = "notice nothing"
 	case replicas > 0:
 		return coded.Refused(coded.CodeIsPrimary, "this mysqld has %d replicas, and the takeover would block writes while it restarts", replicas).
 			WithHint("begin with a replica: run `ha takeover` on each replica's host, and on this server last (docs/start/migrate.md)")
 	default:
-		t.Role, t.Begin, t.Writers = "a standalone server", BeginFound, "wait until mysqld has restarted"
+		t.Role = "a standalone server"
+		t.Begin = BeginFound
+		t.Writers = "wait until mysqld has restarted"
 	}
 	return nil
 }

@@ -54,9 +54,15 @@ func ReadLogin(file string) (Login, error) {
 
 func (l Login) config(addr string) *mysql.Config {
 	c := mysql.NewConfig()
-	c.User, c.Passwd, c.DBName = l.User, l.Password, l.Schema
-	c.Net, c.Addr, c.TLSConfig = "tcp", addr, l.TLS
-	c.Timeout, c.ReadTimeout, c.WriteTimeout = connectTimeout, writeTimeout, writeTimeout
+	c.User = l.User
+	c.Passwd = l.Password
+	c.DBName = l.Schema
+	c.Net = "tcp"
+	c.Addr = addr
+	c.TLSConfig = l.TLS
+	c.Timeout = connectTimeout
+	c.ReadTimeout = writeTimeout
+	c.WriteTimeout = writeTimeout
 	c.InterpolateParams = true
 	c.Logger = &mysql.NopLogger{} // the driver would log every connection that a failover closes
 	return c

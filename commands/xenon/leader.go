@@ -124,7 +124,9 @@ func without(all []step) (text string) {
 		default:
 			text += s.join + " "
 		}
-		text, gone, useful = text+s.text, false, useful || s.kind == otherWork
+		text = text + s.text
+		gone = false
+		useful = useful || s.kind == otherWork
 	}
 	if !useful {
 		return ""

@@ -84,7 +84,9 @@ func WriteInheritance(c *config.Config, in mysqlctl.Inheritance) error {
 // Inherit returns a copy of the mysqld configuration run, to which it adds report_host, bind_address and
 // the options that `ha takeover` saved from the previously running mysqld.
 func Inherit(c *config.Config, run mysqlctl.Config, in mysqlctl.Inheritance) mysqlctl.Config {
-	run.ReportHost, run.BindAddress, run.Inherited = c.MySQL.Host, cmp.Or(c.MySQL.BindAddress, in.BindAddress), in.Options
+	run.ReportHost = c.MySQL.Host
+	run.BindAddress = cmp.Or(c.MySQL.BindAddress, in.BindAddress)
+	run.Inherited = in.Options
 	return run
 }
 

@@ -61,7 +61,9 @@ func InitialPaths(ctx context.Context, c *config.Config, log *slog.Logger) (p co
 	if err == nil && c.IsSystemAgent() {
 		var s, p, l string
 		s, p, l, err = mysqlctl.PackagedPaths(ctx, MysqldConfig(c, 0, ""))
-		socket, pidFile, logFile = cmp.Or(socket, s), cmp.Or(pidFile, p), cmp.Or(logFile, l)
+		socket = cmp.Or(socket, s)
+		pidFile = cmp.Or(pidFile, p)
+		logFile = cmp.Or(logFile, l)
 	}
 	if err != nil {
 		log.Warn("cannot determine where clients expect mysqld's socket: placing it next to the data directory", "err", err)

@@ -28,13 +28,21 @@ func RebuildsOf(s *raftfsm.State, v *raftfsm.View, doing, self string, now time.
 		i := slices.IndexFunc(s.RebuildResults, func(o raftfsm.RebuildResult) bool { return o.Recipient == m.ID })
 		switch {
 		case leased:
-			st.Donor, st.Copying, st.Request, st.Why, st.By = s.Name(r.Donor), r.Copying, r.Request, r.Why, w.By
+			st.Donor = s.Name(r.Donor)
+			st.Copying = r.Copying
+			st.Request = r.Request
+			st.Why = r.Why
+			st.By = w.By
 			st.Phase, st.Tries = api.PhasePreparing, m.RebuildsFailed
 			if rep := v.Node(m.ID).Report; rep != nil {
 				fromRecipient(&st, r, rep.Rebuild)
 			}
 		case requested:
-			st.Copying, st.Request, st.By, st.Phase, st.Tries = w.Copying, w.Index, w.By, api.PhaseWaiting, m.RebuildsFailed
+			st.Copying = w.Copying
+			st.Request = w.Index
+			st.By = w.By
+			st.Phase = api.PhaseWaiting
+			st.Tries = m.RebuildsFailed
 			st.Doing = "a donor"
 			if v.Subject == m.ID {
 				st.Doing = doing
@@ -58,7 +66,10 @@ func fromRecipient(st *api.RebuildStatus, r raftfsm.Rebuild, rb *raftfsm.Rebuild
 	if rb == nil || rb.Index != r.Index {
 		return
 	}
-	st.Phase, st.Bytes, st.Total, st.Rate = rb.Phase, rb.Bytes, rb.Total, rb.Rate
+	st.Phase = rb.Phase
+	st.Bytes = rb.Bytes
+	st.Total = rb.Total
+	st.Rate = rb.Rate
 	if rb.Phase == raftfsm.CopyRunning && rb.Rate > 0 && rb.Total >= rb.Bytes {
 		st.ETA = (rb.Total - rb.Bytes) * 1000 / rb.Rate
 	}
@@ -67,11 +78,16 @@ func fromRecipient(st *api.RebuildStatus, r raftfsm.Rebuild, rb *raftfsm.Rebuild
 // fillResult fills in the status of a rebuild whose copy has ended. After a successful copy, the rebuild counts as
 // done when the node is back in the ack set, or earlier if the node is not meant to join the ack set.
 func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raftfsm.RebuildResult, now time.Time) {
-	st.Donor, st.Request, st.Err, st.Canceled = s.Name(r.Donor), r.Request, r.Err, r.Canceled
+	st.Donor = s.Name(r.Donor)
+	st.Request = r.Request
+	st.Err = r.Err
+	st.Canceled = r.Canceled
 	if r.From > 0 {
 		st.TookMS = r.At - r.From
 	}
-	st.Phase, st.Done, st.OK = api.PhaseDone, true, r.OK
+	st.Phase = api.PhaseDone
+	st.Done = true
+	st.OK = r.OK
 	switch {
 	case r.OK:
 	case r.InPlace:
@@ -92,9 +108,14 @@ func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raft
 		if doing == noChannel || doing == channelStopped { // normal until the node is ordered to replicate
 			doing = "it is starting to replicate"
 		}
-		st.Phase, st.Done, st.OK, st.Doing = api.PhaseFollowing, false, false, doing
+		st.Phase = api.PhaseFollowing
+		st.Done = false
+		st.OK = false
+		st.Doing = doing
 	case stopped:
-		st.OK, st.Err, st.Holds = false, "it was rebuilt but does not replicate: "+doing, "the copy is in place"
+		st.OK = false
+		st.Err = "it was rebuilt but does not replicate: " + doing
+		st.Holds = "the copy is in place"
 	}
 }
 

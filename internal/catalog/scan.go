@@ -179,7 +179,9 @@ func (s *scanner) endStatement() {
 	s.ranSelect = s.ranSelect || s.verb == "select"
 	s.ranStatement = s.ranStatement || slices.Contains([]string{"insert", "replace", "update", "delete"}, s.verb)
 	if s.handlerAt == len(s.scopes) {
-		s.ranStatement, s.ranSelect, s.handlerAt = false, false, 0
+		s.ranStatement = false
+		s.ranSelect = false
+		s.handlerAt = 0
 	}
 	s.verb, s.targets = "", false
 }

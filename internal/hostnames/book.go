@@ -185,7 +185,9 @@ func (b *Book) update(name string, e *entry) {
 		e.answer, e.rejected = answer, nil
 	}
 	close(e.lookup)
-	e.lookup, e.ended, e.err = nil, time.Now(), err
+	e.lookup = nil
+	e.ended = time.Now()
+	e.err = err
 	wait.Signal(b.changed)
 }
 

@@ -25,7 +25,9 @@ func Run(ctx context.Context, argv, env []string, in io.Reader, keep int) (outpu
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Dir = "/"
 	cmd.Env = append(os.Environ(), env...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, &out, &out
+	cmd.Stdin = in
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	cmd.SysProcAttr = &unix.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGKILL) }
 	cmd.WaitDelay = pipeWait

@@ -96,7 +96,9 @@ func (i *Identity) Use(k Keys) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.routers = routers
-	i.leaf, i.pool, i.cas = tls.Certificate{Certificate: [][]byte{der}, PrivateKey: priv}, pool, cas
+	i.leaf = tls.Certificate{Certificate: [][]byte{der}, PrivateKey: priv}
+	i.pool = pool
+	i.cas = cas
 	return nil
 }
 

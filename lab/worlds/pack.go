@@ -30,14 +30,18 @@ func shrink(guilty []Setting, fails func([]Setting) bool) []Setting {
 		chunks := slices.Collect(slices.Chunk(guilty, (len(guilty)+parts-1)/parts))
 		for _, c := range chunks {
 			if fails(c) {
-				guilty, parts, smaller = c, 2, true
+				guilty = c
+				parts = 2
+				smaller = true
 				break
 			}
 		}
 		// With two chunks, each is the other's complement.
 		for i := 0; !smaller && len(chunks) > 2 && i < len(chunks); i++ {
 			if rest := slices.Concat(append(slices.Clone(chunks[:i]), chunks[i+1:]...)...); fails(rest) {
-				guilty, parts, smaller = rest, max(parts-1, 2), true
+				guilty = rest
+				parts = max(parts-1, 2)
+				smaller = true
 			}
 		}
 		if smaller {

@@ -205,7 +205,8 @@ func (r *binlogReader) readCheckpoint(e event) error {
 	if err != nil {
 		return err
 	}
-	r.marker, r.checkpoint = e.end(), ""
+	r.marker = e.end()
+	r.checkpoint = ""
 	if body := raw[headerSize:]; len(body) >= 4 && int64(binary.LittleEndian.Uint32(body)) <= int64(len(body)-4) {
 		r.checkpoint = string(body[4:][:binary.LittleEndian.Uint32(body)])
 	}

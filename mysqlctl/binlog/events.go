@@ -73,7 +73,8 @@ func NewDecoder() *Decoder { return &Decoder{parser: replication.NewBinlogParser
 func (e *Decoder) Read(p Piece) (sent Event, wanted bool, err error) {
 	sent.Raw = p.Raw
 	if p.First {
-		e.wanted, e.sum = true, 0
+		e.wanted = true
+		e.sum = 0
 		if err := e.begin(&sent); err != nil {
 			return sent, false, err
 		}

@@ -59,7 +59,8 @@ func (x *extent) add(raw []byte) (complete bool, err error) {
 		x.left -= n
 		complete = x.last && x.left == 0
 	}
-	x.size, x.open = x.size+n, !complete
+	x.size = x.size + n
+	x.open = !complete
 	return complete, nil
 }
 

@@ -132,7 +132,8 @@ func examineTable(schema string, statement []byte) (s tableStatement) {
 	for name.Is("IF", "NOT", "EXISTS") {
 		name = l.Next()
 	}
-	s.schema, s.table = schema, string(name.Text)
+	s.schema = schema
+	s.table = string(name.Text)
 	if l.Peek().Is(".") {
 		l.Next()
 		s.schema, s.table = s.table, string(l.Next().Text)

@@ -241,7 +241,8 @@ func (r *binlogReader) step(off int64) (int64, error) {
 	case replication.GTID_EVENT, replication.GTID_TAGGED_LOG_EVENT, replication.MARIADB_GTID_EVENT:
 		return r.transaction(e)
 	case replication.ROTATE_EVENT, replication.STOP_EVENT:
-		r.closed, r.rotated = true, e.kind == replication.ROTATE_EVENT
+		r.closed = true
+		r.rotated = e.kind == replication.ROTATE_EVENT
 	default:
 		r.stray = e
 	}

@@ -148,9 +148,11 @@ func (s *relayScan) begin(r *binlogReader, e event, name string) error {
 	if err != nil {
 		return err
 	}
-	s.open, s.openAt = &start, Relay{File: name, Offset: e.off}
+	s.open = &start
+	s.openAt = Relay{File: name, Offset: e.off}
 	if end := int64(binary.LittleEndian.Uint32(header[endOffset:])); s.sourceFile != "" && end > e.size {
-		s.openAt.SourceFile, s.openAt.SourceOffset = s.sourceFile, end-e.size
+		s.openAt.SourceFile = s.sourceFile
+		s.openAt.SourceOffset = end - e.size
 	}
 	return nil
 }

@@ -242,7 +242,8 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 	if format, err := ReadFormat(from); err == nil && HasDomainGTIDs(format) && r.checkNoStray() != nil {
 		return Copied{}, r.checkNoStray()
 	}
-	c.Previous, c.Torn = r.previous, r.torn != 0
+	c.Previous = r.previous
+	c.Torn = r.torn != 0
 	if !r.begun {
 		return Copied{}, fmt.Errorf("%w: no Previous_gtids event", ErrUnreadable)
 	}

@@ -88,7 +88,8 @@ func ReadRollback(ctx context.Context, files []string, keep gtid.Set, inMemory f
 			all.Refused = errors.New("the crash interrupted a rotation of the binary log")
 			continue
 		case last == nil:
-			last, all.Torn = e, e.torn > 0
+			last = e
+			all.Torn = e.torn > 0
 			all.SpansFiles = e.checkpoint != filepath.Base(name)
 		}
 		crashed := e == last && e.inUse || e != last && e.rotated
@@ -108,7 +109,8 @@ func ReadRollback(ctx context.Context, files []string, keep gtid.Set, inMemory f
 		before = e.previous
 		earlier := before.Minus(keep)
 		if !earlier.IsEmpty() && (!crashed || i == 0) {
-			all.Lacking, all.Refused = all.Lacking.Union(e.previous.Beyond(keep)), errCommittedEarlier
+			all.Lacking = all.Lacking.Union(e.previous.Beyond(keep))
+			all.Refused = errCommittedEarlier
 		}
 		if !crashed || earlier.IsEmpty() && groups >= unfinishedGroups {
 			break
@@ -132,7 +134,9 @@ func (b *Rollback) prepend(e *logEnd, crashed bool) error {
 	if err != nil || e.count == 0 {
 		return err
 	}
-	b.Lacking, b.Transactions, b.Head = b.Lacking.Union(lacking), b.Transactions+e.count, e.head
+	b.Lacking = b.Lacking.Union(lacking)
+	b.Transactions = b.Transactions + e.count
+	b.Head = e.head
 	b.Parts = slices.Insert(b.Parts, 0, Part{e.name, e.offset, e.size - e.offset})
 	switch {
 	case !crashed:

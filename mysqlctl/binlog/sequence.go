@@ -130,7 +130,8 @@ func (s *Sequence) readMagic() error {
 	case !bytes.Equal(magic, replication.BinLogFileHeader):
 		return fmt.Errorf("%w: it begins with % x", ErrUnreadable, magic)
 	}
-	s.opening, s.event.size = bytes.Clone(magic), magicSize
+	s.opening = bytes.Clone(magic)
+	s.event.size = magicSize
 	_, err = s.in.Discard(magicSize)
 	return err
 }
@@ -146,7 +147,9 @@ func (s *Sequence) readHeader() error {
 		return incomplete(err)
 	}
 	kind, size := replication.EventType(header[4]), int64(binary.LittleEndian.Uint32(header[sizeOffset:]))
-	s.event.kind, s.event.size, s.left = kind, size, size
+	s.event.kind = kind
+	s.event.size = size
+	s.left = size
 	switch {
 	case size == 0 && s.onlyZeros():
 		return ErrIncomplete

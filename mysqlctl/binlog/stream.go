@@ -224,7 +224,8 @@ func (t *splitter) Write(b []byte) (int, error) {
 		t.left -= int64(len(t.buf))
 		p := Piece{Raw: t.buf, First: t.first, Last: t.left == 0}
 		p.NeedsAck = p.Last && t.needsAck
-		t.buf, t.first = nil, false
+		t.buf = nil
+		t.first = false
 		t.err = t.handle(p)
 		if t.err != nil {
 			return 0, t.err
@@ -253,7 +254,8 @@ func (t *splitter) begin(b []byte) ([]byte, error) {
 	if t.left < headerSize {
 		return nil, fmt.Errorf("%w: invalid event length of %d bytes", ErrUnreadable, t.left)
 	}
-	t.begun, t.first = true, true
+	t.begun = true
+	t.first = true
 	return b, nil
 }
 

@@ -87,7 +87,10 @@ func findTail(ctx context.Context, file io.ReaderAt, size int64, keep gtid.Set, 
 	if err != nil {
 		return Tail{}, err
 	}
-	t.Begun, t.Head, t.Torn, t.Databases = true, r.head, r.torn > 0, r.databases
+	t.Begun = true
+	t.Head = r.head
+	t.Torn = r.torn > 0
+	t.Databases = r.databases
 	earlier := r.previous.Minus(keep)
 	t.Lacking = t.Lacking.Union(earlier)
 	switch {

@@ -174,7 +174,9 @@ func (end *relayEnd) add(r *binlogReader, e event) error {
 	}
 	if isGTID(e.kind) {
 		end.start = append(end.start[:0], raw...)
-		end.format, end.offset, end.size = r, e.off, 0
+		end.format = r
+		end.offset = e.off
+		end.size = 0
 	}
 	end.last = append(end.last[:0], raw...)
 	becomesLarge := end.size < windowSize && end.size+e.size >= windowSize

@@ -151,7 +151,8 @@ func (r *logReader) transactions(each func(transaction) error) error {
 		if err := each(t); err != nil {
 			return err
 		}
-		r.end, r.committed = t.end, t.at
+		r.end = t.end
+		r.committed = t.at
 		return nil
 	}
 	return r.walk()
@@ -190,7 +191,8 @@ func DecodeSet(text []byte) (gtid.Set, error) {
 
 // truncate discards everything after the last complete transaction, and syncs the file.
 func (l *Writer) truncate() error {
-	l.begun, l.current = nil, extent{}
+	l.begun = nil
+	l.current = extent{}
 	l.out.Reset(l.file)
 	err := l.file.Truncate(l.end)
 	l.file.remember()
@@ -213,7 +215,8 @@ func (l *Writer) Begin(b *TxHeader, event []byte) error {
 	if err != nil {
 		return err
 	}
-	l.begun, l.current = b, current
+	l.begun = b
+	l.current = current
 	return l.Append(event)
 }
 
@@ -228,7 +231,9 @@ func (l *Writer) Append(event []byte) error {
 	}
 	b := l.begun
 	l.gtids.addEnded(b, &l.current)
-	l.end, l.at, l.begun = l.end+l.current.size, b.At, nil
+	l.end = l.end + l.current.size
+	l.at = b.At
+	l.begun = nil
 	return nil
 }
 

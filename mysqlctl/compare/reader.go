@@ -137,7 +137,9 @@ const longColumn = 1024
 // Describe returns t with its columns and key filled in. If the table does not exist, the result has no columns.
 func (r *Reader) Describe(ctx context.Context, t Table) (Table, error) {
 	all := make(map[string]Column)
-	t.Columns, t.Index, t.Key = nil, "", nil
+	t.Columns = nil
+	t.Index = ""
+	t.Key = nil
 	err := r.Rows(ctx, func(v []string) {
 		octets, _ := strconv.ParseInt(v[4], 10, 64)
 		c := Column{Name: v[0], Type: strings.ToLower(v[1]), Charset: strings.Trim(v[2], "\x00"), Collation: strings.Trim(v[3], "\x00"), Long: octets > longColumn}
@@ -160,7 +162,9 @@ func (r *Reader) Describe(ctx context.Context, t Table) (Table, error) {
 		case first && t.Index != "", !first && (!open || v[0] != t.Index):
 			open = false
 		case v[3] == "1" && c.ordered(): // the whole column is indexed, not just a prefix, and it is NOT NULL
-			t.Index, t.Key, open = v[0], append(t.Key, c), true
+			t.Index = v[0]
+			t.Key = append(t.Key, c)
+			open = true
 		default:
 			open = false
 		}

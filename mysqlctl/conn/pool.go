@@ -225,7 +225,9 @@ func warm[S any](ctx context.Context, n int, get func(context.Context) (S, error
 func (p *Pool) CloseFree() {
 	p.mu.Lock()
 	free, trackers := append(p.free, p.background), p.trackers
-	p.free, p.trackers, p.background = nil, nil, nil
+	p.free = nil
+	p.trackers = nil
+	p.background = nil
 	p.mu.Unlock()
 	for _, c := range free {
 		c.Close()

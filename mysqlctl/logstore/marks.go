@@ -101,7 +101,9 @@ func (m *Marks) Advance(at Extent) {
 // store's identity changes.
 func (m *Marks) Reset(log string, at Extent) error {
 	unused := m.Unused()
-	m.log, m.at, m.other = log, at, false
+	m.log = log
+	m.at = at
+	m.other = false
 	if unused {
 		return nil
 	}

@@ -131,7 +131,11 @@ func (s *Store) Set() (gtid.Set, error) {
 // They end at the position end, with the GTID set and the commit time given.
 func (s *Store) ContinueAfter(end Extent, set gtid.Set, at time.Time) error {
 	err := s.Close()
-	s.last, s.number, s.after, s.Before, s.at = nil, end.Number, end, set, at
+	s.last = nil
+	s.number = end.Number
+	s.after = end
+	s.Before = set
+	s.at = at
 	return err
 }
 
@@ -181,7 +185,9 @@ func (s *Store) rotate() error {
 		return errors.Join(err, l.Close()) // the next Open continues with the new file
 	}
 	was := s.last
-	s.last, s.number, s.newFormat = l, s.number+1, false
+	s.last = l
+	s.number = s.number + 1
+	s.newFormat = false
 	if was == nil {
 		return nil
 	}

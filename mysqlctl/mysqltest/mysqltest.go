@@ -211,7 +211,10 @@ func socket(t testing.TB) string {
 func open(t testing.TB, user, password, socket string) *sql.DB {
 	t.Helper()
 	cfg := mysql.NewConfig()
-	cfg.Net, cfg.Addr, cfg.User, cfg.Passwd = "unix", socket, user, password
+	cfg.Net = "unix"
+	cfg.Addr = socket
+	cfg.User = user
+	cfg.Passwd = password
 	cfg.Logger = log.New(io.Discard, "", 0) // servers are killed all the time here
 	connector, err := mysql.NewConnector(cfg)
 	if err != nil {

@@ -195,7 +195,10 @@ func (l *errorLog) close() {
 	if l.notify != nil {
 		_ = l.notify.Close()
 	}
-	l.f, l.notify, l.changed, l.half = nil, nil, nil, nil
+	l.f = nil
+	l.notify = nil
+	l.changed = nil
+	l.half = nil
 }
 
 // ForcedSemiSyncShutdown reports whether the error log shows that mysqld returned OK for unacknowledged

@@ -75,7 +75,9 @@ func (s *Replayer) Prepare(ctx context.Context, have gtid.Set, logs []string, un
 		if gap := binlog.MissingBefore(have, log.Found, log.Filled, logged); gap != "" {
 			return r, fmt.Errorf("%s: %w: %s", filepath.Base(name), binlog.ErrGap, gap)
 		}
-		r.Reached, r.Stop, r.Torn = log.Reached, log.Stop, ""
+		r.Reached = log.Reached
+		r.Stop = log.Stop
+		r.Torn = ""
 		if log.Torn {
 			r.Torn = filepath.Base(name)
 		}

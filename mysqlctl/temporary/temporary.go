@@ -36,7 +36,9 @@ func Config(c mysqlctl.Config, data, suffix string, more ...string) mysqlctl.Con
 	if filepath.Clean(data) == filepath.Clean(c.DataDir) { // this is the real data directory, so the configured paths apply
 		inside = []string{"--init-file=/dev/null"}
 	}
-	c.DataDir, c.Host, c.Port = data, "", 0
+	c.DataDir = data
+	c.Host = ""
+	c.Port = 0
 	c.Socket, c.PidFile = Socket(c.Socket, suffix), c.PidFile+suffix
 	return c.WithOptions(slices.Concat(options, variable.LenientOptions(), inside, more)...)
 }
@@ -44,7 +46,9 @@ func Config(c mysqlctl.Config, data, suffix string, more ...string) mysqlctl.Con
 // New returns a server with that configuration, not yet started. It dies with this process.
 func New(c mysqlctl.Config, data, log, suffix string, to *slog.Logger, more ...string) *mysqlctl.Server {
 	c = Config(c, data, suffix, more...)
-	c.LogFile, c.DieWithParent, c.InspectOnly = log, true, true
+	c.LogFile = log
+	c.DieWithParent = true
+	c.InspectOnly = true
 	return mysqlctl.New(c, to)
 }
 

@@ -84,12 +84,21 @@ func (a *Agent) leaseHeld() uint64 {
 // start starts the agent. It kills the sessions of the previous agent, and fences a server that may be
 // writable without a lease.
 func (a *Agent) start() {
-	a.up, a.cur, a.armed, a.fencing, a.rebuild, a.held = true, nil, false, false, nil, false
+	a.up = true
+	a.cur = nil
+	a.armed = false
+	a.fencing = false
+	a.rebuild = nil
+	a.held = false
 	a.image, a.final = nil, nil
 	a.ordered, a.served = false, a.leaseHeld() != 0
 	a.run++
 	a.declined = raftfsm.Token{}
-	a.seq, a.upSince, a.idleInterval, a.sent, a.alert = 0, a.w.now, 0, nil, 0
+	a.seq = 0
+	a.upSince = a.w.now
+	a.idleInterval = 0
+	a.sent = nil
+	a.alert = 0
 	if a.md != nil && a.md.witness != nil {
 		a.md.start()
 	} else if a.md != nil && a.md.up {
@@ -104,7 +113,11 @@ func (a *Agent) start() {
 	a.w.after(a.w.jitter(1, 200), func() { a.reportLoop(run) })
 	a.w.after(a.w.jitter(1, 20), func() { a.supervise(run) })
 	if x := a.watcher; x != nil {
-		x.loading, x.lastLoader, x.checked, x.uuid, x.executed = x.found != nil, a.w.now, 0, "", gtid.Set{}
+		x.loading = x.found != nil
+		x.lastLoader = a.w.now
+		x.checked = 0
+		x.uuid = ""
+		x.executed = gtid.Set{}
 		a.watch(run, a.w.now+watchInterval)
 	}
 }
@@ -206,7 +219,9 @@ func (a *Agent) fence() {
 	m.setReadOnly(func(ok bool) {
 		a.notify(func() {
 			if ok && a.run == run {
-				done, a.armed, a.fencing = true, false, false
+				done = true
+				a.armed = false
+				a.fencing = false
 				a.report(nil)
 			}
 		})
@@ -616,7 +631,10 @@ func (t *task) answerOnline() {
 
 func (t *task) offline() {
 	m := t.a.md
-	t.ans.Executed, t.ans.Received, t.ans.ServerUUID, t.ans.Running = m.offlinePosition(), gtid.Set{}, m.uuid, false
+	t.ans.Executed = m.offlinePosition()
+	t.ans.Received = gtid.Set{}
+	t.ans.ServerUUID = m.uuid
+	t.ans.Running = false
 	t.ok()
 }
 

@@ -107,8 +107,14 @@ func (m *Mysqld) resetGTIDs() {
 	}
 	m.numbering = m.w.bypassed
 	m.rows, m.logged, m.effects, m.acked = map[string]*Txn{}, map[string]*Txn{}, map[string]*Txn{}, map[string]int{}
-	m.binlog, m.lastFile, m.free = nil, 0, 1
-	m.executed, m.purged, m.loggedS, m.examined, m.noOps = gtid.Set{}, gtid.Set{}, gtid.Set{}, gtid.Set{}, gtid.Set{}
+	m.binlog = nil
+	m.lastFile = 0
+	m.free = 1
+	m.executed = gtid.Set{}
+	m.purged = gtid.Set{}
+	m.loggedS = gtid.Set{}
+	m.examined = gtid.Set{}
+	m.noOps = gtid.Set{}
 }
 
 // offlinePosition returns the position that is read from the files of a server that is down.
@@ -145,7 +151,9 @@ func (a *Agent) watch(run int, next int64) {
 // before the next check is a documented limitation.
 func (a *Agent) noticeBreaks() bool {
 	x, m := a.watcher, a.md
-	x.purged, x.uuid, x.executed = m.purged, m.uuid, m.executed
+	x.purged = m.purged
+	x.uuid = m.uuid
+	x.executed = m.executed
 	unseen := x.unseen
 	x.unseen = nil
 	for _, b := range unseen {

@@ -93,7 +93,9 @@ func (w *World) checkApplied(before *raftfsm.State, c raftfsm.Command, r raftfsm
 	if c.Lossy { // an operator accepted the loss
 		for _, r := range w.rows {
 			if r.OK && !m.holds(r) {
-				r.OK, r.Gone, r.Kept = false, true, true
+				r.OK = false
+				r.Gone = true
+				r.Kept = true
 			}
 		}
 	}

@@ -142,13 +142,26 @@ func (m *Mysqld) wipe() {
 	m.flavor = m.w.flavor.model(m)
 	m.uuid = m.flavor.newUUID()
 	m.binlog, m.logged, m.loggedS = nil, map[string]*Txn{}, gtid.Set{}
-	m.rows, m.executed, m.purged = map[string]*Txn{}, gtid.Set{}, gtid.Set{}
-	m.relay, m.received, m.channel, m.source = nil, gtid.Set{}, "", ""
-	m.accounts, m.cluster, m.free = map[raftfsm.NodeID]bool{}, false, 1
+	m.rows = map[string]*Txn{}
+	m.executed = gtid.Set{}
+	m.purged = gtid.Set{}
+	m.relay = nil
+	m.received = gtid.Set{}
+	m.channel = ""
+	m.source = ""
+	m.accounts = map[raftfsm.NodeID]bool{}
+	m.cluster = false
+	m.free = 1
 	m.effects = map[string]*Txn{}
 	m.examined, m.noOps = gtid.Set{}, gtid.Set{}
-	m.lastFile, m.inUse, m.broken, m.older = 0, false, false, false
-	m.bare, m.numbering, m.misfiled, m.unverified = map[*Txn]bool{}, 0, false, false
+	m.lastFile = 0
+	m.inUse = false
+	m.broken = false
+	m.older = false
+	m.bare = map[*Txn]bool{}
+	m.numbering = 0
+	m.misfiled = false
+	m.unverified = false
 	if x := m.w.agents[m.node].watcher; x != nil {
 		*x = watcher{}
 	}
@@ -178,12 +191,24 @@ func (m *Mysqld) copyOf(d *Mysqld) {
 
 // start starts the server. Crash recovery commits the transactions that wait in the binlog.
 func (m *Mysqld) start() {
-	m.up, m.starting, m.hung = true, false, false
+	m.up = true
+	m.starting = false
+	m.hung = false
 	m.run++
-	m.sro, m.setting, m.sourceOn, m.k, m.unacked = true, nil, false, 1, 0
+	m.sro = true
+	m.setting = nil
+	m.sourceOn = false
+	m.k = 1
+	m.unacked = 0
 	m.examined, m.noOps = gtid.Set{}, gtid.Set{}
-	m.waiters, m.acked, m.dumps = nil, map[string]int{}, nil
-	m.flag, m.io, m.ioErr, m.ioErrno, m.sql = false, false, "", 0, false
+	m.waiters = nil
+	m.acked = map[string]int{}
+	m.dumps = nil
+	m.flag = false
+	m.io = false
+	m.ioErr = ""
+	m.ioErrno = 0
+	m.sql = false
 	m.noticeRemoval()
 	if m.witness == nil {
 		m.recover()
@@ -223,7 +248,9 @@ func (m *Mysqld) terminateProcess(host bool) {
 	case m.up && m.w.rng != nil:
 		m.loseUnflushed(m.w.rng.IntN(4))
 	}
-	m.up, m.starting, m.hung = false, false, false
+	m.up = false
+	m.starting = false
+	m.hung = false
 	m.flavor.exited(host)
 	m.run++
 	host = host && m.w.rng != nil
@@ -510,7 +537,9 @@ func (m *Mysqld) startIO() {
 		return
 	}
 	m.flavor.startingThread()
-	m.io, m.retryAt, m.flagAtStart = true, m.w.now, m.flag
+	m.io = true
+	m.retryAt = m.w.now
+	m.flagAtStart = m.flag
 }
 
 // wake makes the replica poll its source soon.
@@ -538,7 +567,10 @@ func (m *Mysqld) change(source raftfsm.NodeID) {
 func (m *Mysqld) reset() {
 	m.stopIO()
 	m.sql = false
-	m.relay, m.received, m.channel, m.source = nil, gtid.Set{}, "", ""
+	m.relay = nil
+	m.received = gtid.Set{}
+	m.channel = ""
+	m.source = ""
 }
 
 // injectedError returns the error with which a schedule has stopped the applier, or "".
@@ -573,11 +605,16 @@ func (m *Mysqld) connect() {
 	case !open:
 		m.ioErr, m.ioErrno = "account locked", 3118
 	case !found:
-		m.io, m.ioErr, m.ioErrno = m.witness != nil, "replica has more GTIDs than the source", 13114 // a witness keeps trying
+		// A witness keeps trying.
+		m.io = m.witness != nil
+		m.ioErr = "replica has more GTIDs than the source"
+		m.ioErrno = 13114
 	case m.witness != nil && m.restartsLog(src):
 		m.ioErr, m.ioErrno = "starting a new log", 0
 	case !m.position().Contains(src.purged) && !(src.witness != nil && m.w.Mutant("serves-a-gap")):
-		m.io, m.ioErr, m.ioErrno = false, "source has purged required binary logs", 13114
+		m.io = false
+		m.ioErr = "source has purged required binary logs"
+		m.ioErrno = 13114
 	default:
 		m.ioErr, m.ioErrno = "", 0
 		m.w.conns++
@@ -699,7 +736,9 @@ func (m *Mysqld) acknowledge(d *dump, src *Mysqld, at int, held int64) {
 func (m *Mysqld) fill(r *raftfsm.Report) {
 	defer m.fillLogFaults(r)
 	defer m.flavor.describe(r)
-	r.Flavor, r.ServerUUID, r.Purged = m.w.flavor.described(), m.uuid, m.purged
+	r.Flavor = m.w.flavor.described()
+	r.ServerUUID = m.uuid
+	r.Purged = m.purged
 	r.ReadOnly, r.SuperReadOnly = m.sro, m.sro
 	r.Executed, r.Received = m.nodePosition()
 	read := m.examined
@@ -710,7 +749,9 @@ func (m *Mysqld) fill(r *raftfsm.Report) {
 	if m.unverified {
 		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeUnverified})
 	}
-	r.SourceOn, r.WaitFor, r.Unacked = m.sourceOn, m.k, m.unacked
+	r.SourceOn = m.sourceOn
+	r.WaitFor = m.k
+	r.Unacked = m.unacked
 	r.Waiting = len(m.waiters)
 	if r.Waiting > 0 {
 		r.WaitingFor = ms(m.w.now - m.wasWaiting)

@@ -68,7 +68,11 @@ func (a *Agent) slowPoll(r *raftfsm.Report) {
 			l.shown, l.pending = l.pending, poll{&current, now, now + a.w.jitter(l.delay/4, l.delay)}
 		}
 		*r = *l.shown.report
-		r.Seq, r.Token, r.LeaseEpoch, r.LastIndex, r.Rebuild = current.Seq, current.Token, current.LeaseEpoch, current.LastIndex, current.Rebuild
+		r.Seq = current.Seq
+		r.Token = current.Token
+		r.LeaseEpoch = current.LeaseEpoch
+		r.LastIndex = current.LastIndex
+		r.Rebuild = current.Rebuild
 		r.Stale = l.shown.began < l.orderEnded
 	} else {
 		l.pending = poll{}

@@ -97,7 +97,9 @@ func (a *Agent) swapIn(from raftfsm.NodeID) {
 		a.old = nil
 		w.checkDropped(old)
 	}
-	a.role, a.epoch, a.image = roleNone, 0, nil
+	a.role = roleNone
+	a.epoch = 0
+	a.image = nil
 	a.rebuild.Phase, a.rebuild.Done = "start", true
 	a.report(nil)
 }

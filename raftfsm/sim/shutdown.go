@@ -78,7 +78,9 @@ func (w *World) exitPrimary(id raftfsm.NodeID) {
 	executed, _ := m.flavor.position()
 	a.final = &raftfsm.FinalPosition{Epoch: a.epoch, Executed: executed}
 	if !w.Mutant("final-while-writable") {
-		m.sro, a.armed, a.leaseEnd = true, false, 0
+		m.sro = true
+		a.armed = false
+		a.leaseEnd = 0
 	}
 	run := a.run
 	a.notify(func() { a.report(nil) })

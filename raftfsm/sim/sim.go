@@ -47,7 +47,9 @@ func (s *Sim) Play(safetyOnly bool) error {
 	if s.s.RebuildsBroken {
 		p.RebuildBroken = time.Second
 	}
-	p.Acks, p.PrimaryZones, p.SpreadZones = s.s.Acks, s.s.Zones.Preferred, w.level == raftfsm.LevelCurrent
+	p.Acks = s.s.Acks
+	p.PrimaryZones = s.s.Zones.Preferred
+	p.SpreadZones = w.level == raftfsm.LevelCurrent
 	for _, id := range slices.Concat(s.s.Nodes, s.s.Spare) {
 		w.AddNode(id, false)
 		if s.s.Agents {
@@ -129,7 +131,9 @@ func (s *Sim) Play(safetyOnly bool) error {
 func (s *Sim) heal() {
 	w := s.World
 	w.Heal()
-	w.healed, w.triggers, w.traps = true, nil, nil
+	w.healed = true
+	w.triggers = nil
+	w.traps = nil
 	for _, m := range slices.Clone(w.machine.State.Members) {
 		if m.Maintained() {
 			w.Maintain(m.ID, false)
@@ -140,8 +144,13 @@ func (s *Sim) heal() {
 		w.StartAgent(id)
 		if m := w.mysqld(id); m != nil {
 			m.thaw()
-			m.lagging, m.broken, m.applyTime, m.unlogged = false, false, 0, false
-			m.unmounted, m.stalledAt, m.unserved = false, 0, false
+			m.lagging = false
+			m.broken = false
+			m.applyTime = 0
+			m.unlogged = false
+			m.unmounted = false
+			m.stalledAt = 0
+			m.unserved = false
 			if m.agentLog != nil {
 				m.agentLog.pause = 0
 			}

@@ -108,7 +108,9 @@ func (m *Mysqld) startNewLog() {
 	}
 	m.witness.quarantined = append(m.witness.quarantined, m.truncate(0)...)
 	m.uuid = m.w.newUUID(m.node)
-	m.executed, m.received, m.purged = gtid.Set{}, gtid.Set{}, gtid.Set{}
+	m.executed = gtid.Set{}
+	m.received = gtid.Set{}
+	m.purged = gtid.Set{}
 }
 
 // hide quarantines all but the first n transactions.
@@ -262,7 +264,9 @@ func (t *task) runOnWitness() {
 				if o.Discard {
 					m.startNewLog()
 				}
-				m.channel, m.source, m.flag = o.Source.Node, "", o.Ack
+				m.channel = o.Source.Node
+				m.source = ""
+				m.flag = o.Ack
 				m.startIO()
 				a.role = roleReplica
 				t.ok()

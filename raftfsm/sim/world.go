@@ -380,7 +380,9 @@ func (w *World) Lead(id raftfsm.NodeID) {
 	w.term++
 	w.index++ // Raft's own entry
 	c := &coordinator{id: id, term: w.term, observations: raftfsm.NewObservations(id, ms(w.now)), run: w.agents[id].run}
-	w.leader, w.lastWhy, w.manual = c, "", ""
+	w.leader = c
+	w.lastWhy = ""
+	w.manual = ""
 	w.replicateEntries()
 	w.tracef("coordinator %s", id)
 	w.as(w.agentOf(id), func() {

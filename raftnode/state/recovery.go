@@ -72,10 +72,19 @@ func distrustEpoch(s *raftfsm.State, index uint64, n Formation) {
 func recordUnknownEpoch(s *raftfsm.State, index uint64, n Formation) {
 	m, _ := s.Member(n.Primary)
 	s.History = append(s.History, raftfsm.EpochRecord{Epoch: n.Epoch, Primary: m.ID, UUID: m.ServerUUID, Async: true})
-	s.Epoch, s.Primary, s.PrimaryUUID = n.Epoch, m.ID, m.ServerUUID
+	s.Epoch = n.Epoch
+	s.Primary = m.ID
+	s.PrimaryUUID = m.ServerUUID
 	if s.External != nil { // the cutover from the external source happened in the unrecorded epoch
 		s.FormerExternal, s.External = s.External, nil
 	}
-	s.Ackers, s.K, s.Left, s.Intent, s.Request = nil, 0, nil, nil, nil
-	s.Phase, s.PhaseIndex, s.Why, s.Cause = raftfsm.PhaseSettled, index, "", ""
+	s.Ackers = nil
+	s.K = 0
+	s.Left = nil
+	s.Intent = nil
+	s.Request = nil
+	s.Phase = raftfsm.PhaseSettled
+	s.PhaseIndex = index
+	s.Why = ""
+	s.Cause = ""
 }

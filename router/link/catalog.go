@@ -34,14 +34,18 @@ func (c *catalogs) learn(t *topology, e event, now time.Time) {
 			c.from = nil
 		}
 	case v.Protocol == 0 && v.Writable > 0 && v.Writable >= c.source.Epoch && (v.Writable > c.source.Epoch || !c.oldAgent):
-		c.source, c.from, c.oldAgent = primary{v.Writable, v.Node}, nil, true
+		c.source = primary{v.Writable, v.Node}
+		c.from = nil
+		c.oldAgent = true
 		c.due = append(c.due, catalog.Catalog{Epoch: v.Writable, Err: errOldAgent.Error()})
 	case m != nil && m.Epoch >= c.source.Epoch:
 		interrupted := e.from != c.from || m.Epoch != c.source.Epoch
 		if gap := now.Sub(c.syncedAt) + catalogLag; interrupted && m.Vanished > 0 && m.Vanished < gap {
 			m.Missed = max(m.Missed, gap)
 		}
-		c.source, c.from, c.oldAgent = primary{m.Epoch, v.Node}, nil, false
+		c.source = primary{m.Epoch, v.Node}
+		c.from = nil
+		c.oldAgent = false
 		if m.Err == "" {
 			c.from = e.from
 		}

@@ -40,7 +40,9 @@ func (h *holder) begin(ctx context.Context, step routing.Step, next *proxy.Serve
 	}
 	ctx, cancel := context.WithTimeout(ctx, step.Within*9/10) // leaves time for the answer
 	previous, idle := h.idle, make(chan struct{})
-	h.step, h.cancels, h.idle = step, append(h.cancels, cancel), idle
+	h.step = step
+	h.cancels = append(h.cancels, cancel)
+	h.idle = idle
 	go func() {
 		defer close(idle)
 		if previous != nil {

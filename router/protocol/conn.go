@@ -58,7 +58,9 @@ func (c *Conn) StartTLS(side func(net.Conn, *tls.Config) *tls.Conn, config *tls.
 		return err
 	}
 	secure := side(&prefixedConn{c.conn, slices.Clone(c.unread)}, config)
-	c.conn, c.unread, c.encrypted = secure, nil, true
+	c.conn = secure
+	c.unread = nil
+	c.encrypted = true
 	return secure.Handshake()
 }
 

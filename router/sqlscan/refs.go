@@ -51,7 +51,9 @@ type name struct {
 }
 
 func (n *name) extend(part sqllex.Token) {
-	n.qualifiers, n.last, n.parts = [2][]byte{n.last.Text, n.qualifiers[0]}, part, n.parts+1
+	n.qualifiers = [2][]byte{n.last.Text, n.qualifiers[0]}
+	n.last = part
+	n.parts = n.parts + 1
 }
 
 func (s *scanner) use(use Use, schema uint64, name []byte) {

@@ -101,7 +101,8 @@ func (s *Session) Consult(first *Catalog, idleFor func() time.Duration) (changed
 	s.catalog = cmp.Or(s.catalog, first)
 	for c := s.catalog.next.Load(); c != nil; c = c.next.Load() {
 		missed := !c.missedSince.IsZero() && idleFor() <= time.Since(c.missedSince)
-		s.catalog, changed = c, true
+		s.catalog = c
+		changed = true
 		s.transaction.used.review(c, missed)
 		s.transaction.called.review(c, missed)
 		s.checkObjects()
@@ -141,7 +142,10 @@ func (s *Session) noteTraits(traits catalog.Traits) {
 }
 
 func (s *Session) ranUnseenCode() {
-	s.unseen, s.suspect, s.unclean, s.roleChanged = true, true, true, true
+	s.unseen = true
+	s.suspect = true
+	s.unclean = true
+	s.roleChanged = true
 	s.locks.mayHaveChanged()
 	s.leftovers.ranProgram = true
 }

@@ -135,7 +135,8 @@ func (s *Session) confirmLocks(server Server, after []string) error {
 			held = append(held, name)
 		}
 	}
-	l.names, l.unconfirmed = held, false
+	l.names = held
+	l.unconfirmed = false
 	return nil
 }
 

@@ -79,7 +79,10 @@ func (s *Session) inspect(server Server, survey *Survey) (err error) {
 		s.userVariables, found, err = readUserVariables(server, survey.Variables)
 	}
 	if err == nil {
-		s.found, s.unclean, s.used, s.inspectedAt = found, false, usage{}, s.executed
+		s.found = found
+		s.unclean = false
+		s.used = usage{}
+		s.inspectedAt = s.executed
 	}
 	return err
 }
@@ -114,7 +117,9 @@ func (s *Session) readSettings(server Server) error {
 	if s.beforeFunction != nil && *s.beforeFunction != s.characteristics() {
 		s.Pin(ServerBound)
 	}
-	s.unseen, s.preparedUnseen, s.beforeFunction = false, false, nil
+	s.unseen = false
+	s.preparedUnseen = false
+	s.beforeFunction = nil
 	if row[5] == nil { // it was dropped
 		s.schema = ""
 	}

@@ -27,14 +27,16 @@ type leftovers struct {
 func (l *leftovers) record(e *sqlscan.Effects, r *protocol.Reply, keepsWarnings bool) {
 	// The ID in an OK packet is not LAST_INSERT_ID(): it may be one that the statement supplied itself.
 	if r.InsertID != 0 || e.Has(sqlscan.SetsInsertID|sqlscan.Opaque|sqlscan.Calls) || e.Has(sqlscan.Inserts) && (r.Err != nil || r.ResultSet || r.Warned) {
-		l.insertID, l.insertIDChanged = 0, true
+		l.insertID = 0
+		l.insertIDChanged = true
 	}
 	l.lost &^= sqlscan.ReadsRowCount
 	if e.Has(sqlscan.Selects|sqlscan.Opaque|sqlscan.Calls) && r.ResultSet && r.Err == nil {
 		l.lost &^= sqlscan.ReadsFoundRows
 	}
 	if warned := r.Warned || r.Err != nil; warned || !e.Has(sqlscan.ReadsWarnings) && (!keepsWarnings || e.Has(sqlscan.UsesTables)) {
-		l.warned, l.lost = warned, l.lost&^sqlscan.ReadsWarnings
+		l.warned = warned
+		l.lost = l.lost &^ sqlscan.ReadsWarnings
 	}
 	if e.Has(sqlscan.ResetsCounters) && r.Err == nil {
 		l.lost &^= sqlscan.ReadsCounters
@@ -57,7 +59,9 @@ func (l *leftovers) moved() {
 	l.overwritten()
 	l.lost |= sqlscan.ReadsLastValue | sqlscan.ReadsCounters
 	if l.insertIDChanged {
-		l.lost, l.insertID, l.insertIDChanged = l.lost|sqlscan.ReadsInsertID, 0, false
+		l.lost = l.lost | sqlscan.ReadsInsertID
+		l.insertID = 0
+		l.insertIDChanged = false
 	}
 }
 

@@ -34,7 +34,8 @@ func (l *locks) releaseNamed() { *l = locks{tables: l.tables, inStrings: l.inStr
 
 // mayHaveChanged notes that any of the named locks may have been released.
 func (l *locks) mayHaveChanged() {
-	l.unconfirmed, l.inexact = len(l.names) > 0, l.inexact || l.unnamed > 0
+	l.unconfirmed = len(l.names) > 0
+	l.inexact = l.inexact || l.unnamed > 0
 }
 
 func (l *locks) record(e *sqlscan.Effects, r *protocol.Reply) {
@@ -70,9 +71,11 @@ func (l *locks) recordCall(call sqlscan.Lock, certain bool) {
 		}
 	case slices.Contains(l.names, call.Name):
 	case call.Name != "" && len(l.names) < maxLockNames:
-		l.names, l.unconfirmed = append(l.names, call.Name), l.unconfirmed || !certain
+		l.names = append(l.names, call.Name)
+		l.unconfirmed = l.unconfirmed || !certain
 	default:
-		l.unnamed, l.inexact = l.unnamed+1, l.inexact || !certain
+		l.unnamed = l.unnamed + 1
+		l.inexact = l.inexact || !certain
 	}
 }
 
@@ -81,7 +84,8 @@ func (l *locks) surveyed(found bool) {
 	if !found {
 		l.releaseNamed()
 	} else if !l.holdsNamed() {
-		l.unnamed, l.inexact = 1, true
+		l.unnamed = 1
+		l.inexact = true
 	}
 }
 

@@ -125,7 +125,8 @@ func (s *Session) Restore(server Server, loginSchema string) error {
 		return err
 	}
 	for i, st := range plan.prepares {
-		st.serverID, st.needsTypes = replies[i].Statement, len(st.types) > 0
+		st.serverID = replies[i].Statement
+		st.needsTypes = len(st.types) > 0
 	}
 	if len(restored.variables.list) == 0 { // MariaDB reports none if its global session_track_system_variables was empty at login
 		s.Pin(Untracked)
@@ -145,7 +146,10 @@ func (s *Session) arrive(restored *Session) {
 	s.transaction.forgetObjects()
 	s.status = restored.status
 	s.pending = s.pending || restored.pending
-	s.suspect, s.counts, s.commits, s.used = false, counts{}, commits{}, usage{}
+	s.suspect = false
+	s.counts = counts{}
+	s.commits = commits{}
+	s.used = usage{}
 	s.leftovers.moved()
 }
 

@@ -122,7 +122,8 @@ func (s *Session) Status() uint16 {
 // Scan describes a statement as this session would run it.
 func (s *Session) Scan(sql []byte) sqlscan.Effects {
 	mode := s.variables.mode
-	mode.Sequences, mode.Schema = s.dialect.Sequences, s.schema
+	mode.Sequences = s.dialect.Sequences
+	mode.Schema = s.schema
 	return sqlscan.Scan(sql, mode)
 }
 
@@ -221,7 +222,8 @@ func (s *Session) RecordStatement(e *sqlscan.Effects, r *protocol.Reply) (gtid s
 		s.ranUnseenCode()
 	}
 	if e.Has(sqlscan.Calls) || r.Unreported && s.Unfinished() == "" { // it may be too new for the catalog
-		s.suspect, s.unseen = true, true
+		s.suspect = true
+		s.unseen = true
 	}
 	partial := r.Err != nil && len(e.Assigns) > 1 // a failed SET may have changed some variables
 	if e.Has(sqlscan.UserVariables|sqlscan.SetsRole|sqlscan.SetsCollation) || reports.charset && e.Has(sqlscan.Conditional) || partial {

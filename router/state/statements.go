@@ -104,7 +104,9 @@ func (st *Statement) Translate(command []byte) []byte {
 		flagAt = nullBitmapAt + (st.parameters+7)/8
 		typesAt, hasTypes = flagAt+1, 1
 	case protocol.ComStmtBulkExecute:
-		flagAt, typesAt, hasTypes = idEnd, bulkTypesAt, bulkHasTypes
+		flagAt = idEnd
+		typesAt = bulkTypesAt
+		hasTypes = bulkHasTypes
 	}
 	switch {
 	case st.parameters == 0 || typesAt == 0 || len(command) < typesAt:

@@ -81,7 +81,8 @@ func (s *Session) applyReports(r *protocol.Reply, collation string) reports {
 		s.variables.set("collation_connection", collation)
 	}
 	if u := &s.unconfirmed; newSchema && s.variables.get("character_set_database", "collation_database").name != "" { // USE resets them
-		u.due, u.computed = true, true
+		u.due = true
+		u.computed = true
 		if !slices.Contains(u.unreported, "collation_database") {
 			u.unreported = append(u.unreported, "collation_database")
 		}
@@ -106,7 +107,8 @@ func (s *Session) trackStatement(e *sqlscan.Effects, r *protocol.Reply) reports 
 	before := s.variables.get(timeout)
 	found := s.applyReports(r, e.Collation)
 	if others := slices.DeleteFunc(found.variables, func(v variable) bool { return v.name == timeout }); len(others) < len(found.variables) {
-		found.variables, found.changed = others, false
+		found.variables = others
+		found.changed = false
 		s.variables.remove(timeout)
 		if before.name != "" {
 			s.variables.set(timeout, before.value)

@@ -237,7 +237,9 @@ func (p *testPackage) readFile(pkg, name string) (ofPackage, undeclared []run, e
 // add adds the runs of a test. One that belongs to make test also runs with the race detector, if it needs no server.
 func (p *testPackage) add(test run, runs []run) {
 	for _, r := range runs {
-		r.pkg, r.file, r.test = test.pkg, test.file, test.test
+		r.pkg = test.pkg
+		r.file = test.file
+		r.test = test.test
 		p.runs = append(p.runs, r)
 		if r.tier == tierTest && !r.inLab() {
 			r.server, r.race, r.tier, r.suites = noServer, true, raceTier(r), nil

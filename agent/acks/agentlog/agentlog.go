@@ -258,8 +258,15 @@ func (l *Log) Follow(ctx context.Context, from raftfsm.Source, ack bool) error {
 	}
 	receiving, cancel := context.WithCancel(run)
 	to, ended := &target{Source: from, ack: ack, log: l.seen.uuid}, make(chan struct{})
-	l.to, l.cancel, l.ended, l.sealed, l.seen.since = to, cancel, ended, false, time.Now()
-	l.seen.connected, l.seen.err, l.seen.errno, l.seen.source = false, "", 0, ""
+	l.to = to
+	l.cancel = cancel
+	l.ended = ended
+	l.sealed = false
+	l.seen.since = time.Now()
+	l.seen.connected = false
+	l.seen.err = ""
+	l.seen.errno = 0
+	l.seen.source = ""
 	l.mu.Unlock()
 	first := make(chan error, 1)
 	go func() {
@@ -284,7 +291,9 @@ func (l *Log) stop(limit time.Duration) error {
 		l.cancel()
 	}
 	ended := l.ended
-	l.to, l.cancel, l.seen.connected = nil, nil, false
+	l.to = nil
+	l.cancel = nil
+	l.seen.connected = false
 	l.foldRecent()
 	l.mu.Unlock()
 	if ended == nil {
@@ -312,7 +321,8 @@ func (l *Log) foldRecent() {
 		texts[i] = b.String()
 	}
 	if set, err := gtid.Parse(strings.Join(texts, ",")); err == nil {
-		l.seen.has, l.seen.recent = l.seen.has.Union(set), nil
+		l.seen.has = l.seen.has.Union(set)
+		l.seen.recent = nil
 	}
 }
 
@@ -349,7 +359,8 @@ func (l *Log) Stop() {
 		l.cfg.Log.Warn("cannot sync the end of the agent's log", "err", err)
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.sealed, l.seen.frozen = true, true
+		l.sealed = true
+		l.seen.frozen = true
 	}
 }
 
@@ -359,10 +370,16 @@ func (l *Log) Fill(r *raftfsm.Report) {
 	defer l.mu.Unlock()
 	s := l.seen
 	if l.files.stalled() {
-		s.broken, s.connected = errStalled.Error(), false
+		s.broken = errStalled.Error()
+		s.connected = false
 	}
-	r.Mysqld, r.ServerUUID, r.ReadOnly, r.SuperReadOnly = raftfsm.MysqldRunning, s.uuid, true, true
-	r.Executed, r.Received, r.Purged = s.has, s.has, s.purged
+	r.Mysqld = raftfsm.MysqldRunning
+	r.ServerUUID = s.uuid
+	r.ReadOnly = true
+	r.SuperReadOnly = true
+	r.Executed = s.has
+	r.Received = s.has
+	r.Purged = s.purged
 	if s.broken != "" {
 		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeWitnessFailed, Text: "the witness log cannot be written: " + s.broken})
 	}

@@ -189,7 +189,8 @@ func (l *Log) requestDump(s session, to *target) (stream *binlog.Stream, uuid st
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.seen.source, l.seen.goal = s.UUID, s.Executed
+	l.seen.source = s.UUID
+	l.seen.goal = s.Executed
 	return stream, sub.UUID, err
 }
 

@@ -47,7 +47,8 @@ type encryptionGate struct {
 // admit returns nil if an event of the source's log with this name may be stored. begins says that it begins a transaction.
 func (g *encryptionGate) admit(ctx context.Context, file string, p binlog.Piece, begins bool) error {
 	if file != g.file {
-		g.file, g.cleared = file, false
+		g.file = file
+		g.cleared = false
 	}
 	if g.cleared {
 		return nil
@@ -130,7 +131,8 @@ func (s *standby) encrypts(ctx context.Context) (bool, error) {
 		hangUp()
 		return false, err
 	}
-	s.session, s.hangUp = opened, hangUp
+	s.session = opened
+	s.hangUp = hangUp
 	return opened.Encrypted, nil
 }
 

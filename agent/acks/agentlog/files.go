@@ -115,13 +115,15 @@ func (l *Log) publish() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.seen.setDurable(set)
-	l.seen.purged, l.seen.size = purged, size
+	l.seen.purged = purged
+	l.seen.size = size
 	return nil
 }
 
 func (s *status) setDurable(set gtid.Set) {
 	if !s.frozen {
-		s.has, s.recent = set, nil
+		s.has = set
+		s.recent = nil
 	}
 }
 
@@ -174,7 +176,8 @@ func (l *Log) purge() {
 	if purged, size, err := l.purgedAndSize(); err == nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.seen.purged, l.seen.size = purged, size
+		l.seen.purged = purged
+		l.seen.size = size
 	}
 }
 
@@ -300,7 +303,8 @@ func (l *Log) reset(has gtid.Set) error {
 		return err
 	}
 	l.mu.Lock()
-	l.seen.uuid, l.seen.frozen = uuid, false
+	l.seen.uuid = uuid
+	l.seen.frozen = false
 	l.mu.Unlock()
 	l.oversized = nil
 	if err := l.marks.Reset(uuid, logstore.Extent{}); err != nil {

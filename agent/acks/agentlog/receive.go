@@ -38,8 +38,12 @@ func (l *Log) receive(ctx context.Context, to target, first chan<- error) {
 		}
 		if err == nil {
 			l.mu.Lock()
-			l.seen.connected, l.seen.err, l.seen.errno = ctx.Err() == nil, "", 0
-			l.seen.lastReceived, l.seen.since, l.seen.encrypted = time.Now(), time.Now(), false
+			l.seen.connected = ctx.Err() == nil
+			l.seen.err = ""
+			l.seen.errno = 0
+			l.seen.lastReceived = time.Now()
+			l.seen.since = time.Now()
+			l.seen.encrypted = false
 			l.mu.Unlock()
 			report(nil)
 			err = l.consume(ctx, c, to)
@@ -61,7 +65,8 @@ func (l *Log) recordDisconnect(ctx context.Context, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.seen.connected {
-		l.seen.connected, l.seen.since = false, time.Now()
+		l.seen.connected = false
+		l.seen.since = time.Now()
 	}
 	if ctx.Err() != nil || err == nil {
 		return
@@ -169,7 +174,8 @@ const longTransaction = 200 * time.Millisecond
 func (a *acker) recordActivity(begins *binlog.TxHeader, part bool) {
 	now := time.Now()
 	if begins != nil {
-		a.begun, a.began = begins, now
+		a.begun = begins
+		a.began = now
 	}
 	if now.Sub(a.lastActivity) < publishEvery {
 		return
@@ -177,7 +183,8 @@ func (a *acker) recordActivity(begins *binlog.TxHeader, part bool) {
 	a.lastActivity = now
 	a.l.mu.Lock()
 	defer a.l.mu.Unlock()
-	a.l.seen.lastReceived, a.l.seen.long = now, ""
+	a.l.seen.lastReceived = now
+	a.l.seen.long = ""
 	if part && a.begun != nil && now.Sub(a.began) > longTransaction {
 		a.l.seen.lastPart, a.l.seen.long = now, a.begun.String()
 	}
@@ -253,7 +260,9 @@ func (a *acker) sendAck() error {
 		default:
 		}
 	}
-	a.due, a.acked, a.unacked = false, a.pos, 0
+	a.due = false
+	a.acked = a.pos
+	a.unacked = 0
 	return a.to.Acknowledge(a.pos.File, a.pos.Offset)
 }
 

@@ -70,7 +70,10 @@ func (w *worker) take(epoch uint64, held func() bool) func(context.Context) erro
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.epoch != epoch {
-		w.epoch, w.here, w.rounds, w.text = epoch, false, 0, ""
+		w.epoch = epoch
+		w.here = false
+		w.rounds = 0
+		w.text = ""
 		wake := make(chan struct{}, 1)
 		w.wake = wake
 		w.next(func(ctx context.Context) { w.maintain(ctx, epoch, held, wake) })
@@ -87,7 +90,9 @@ func (w *worker) leave() {
 	if w.done != nil && w.epoch == 0 { // already released
 		return
 	}
-	w.epoch, w.here, w.text = 0, false, ""
+	w.epoch = 0
+	w.here = false
+	w.text = ""
 	w.next(w.release)
 }
 

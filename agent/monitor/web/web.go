@@ -280,7 +280,10 @@ func (c *statusCache) get(ctx context.Context, maxWait time.Duration) (api.Statu
 			var now api.Status
 			err := contain.Err(ctx, func() (err error) { now, err = c.fetch(ctx); return err })()
 			c.mu.Lock()
-			c.now, c.err, c.at, c.pending = now, err, time.Now(), nil
+			c.now = now
+			c.err = err
+			c.at = time.Now()
+			c.pending = nil
 			c.mu.Unlock()
 			close(pending)
 		}()

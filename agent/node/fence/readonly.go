@@ -61,7 +61,8 @@ func (f *Fence) closeWith(ctx context.Context, fence func(context.Context) error
 	defer c.mu.Unlock()
 	c.running--
 	c.returned++
-	c.abandoned, c.writable = errors.Is(err, mysqlctl.ErrAbandoned), c.writable && err != nil
+	c.abandoned = errors.Is(err, mysqlctl.ErrAbandoned)
+	c.writable = c.writable && err != nil
 	return err
 }
 
@@ -85,9 +86,12 @@ func (f *Fence) Status(ctx context.Context) (mysqlctl.Status, error) {
 		if st.OnlyReadOnly && c.untouched && f.Served() {
 			st.SuperReadOnly = false
 		}
-		c.writable, c.readOnly, c.untouched = !st.SuperReadOnly, st.ReadOnly, !st.SuperReadOnly
+		c.writable = !st.SuperReadOnly
+		c.readOnly = st.ReadOnly
+		c.untouched = !st.SuperReadOnly
 	case c.writable:
-		st.SuperReadOnly, st.ReadOnly = false, st.ReadOnly && c.readOnly
+		st.SuperReadOnly = false
+		st.ReadOnly = st.ReadOnly && c.readOnly
 	}
 	return st, err
 }
@@ -97,7 +101,9 @@ func (f *Fence) Reset() {
 	c := &f.readOnly
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.writable, c.abandoned, c.untouched = false, false, false
+	c.writable = false
+	c.abandoned = false
+	c.untouched = false
 }
 
 // readOnlyAttempt is one SET GLOBAL super_read_only that is under way.

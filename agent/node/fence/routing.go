@@ -58,7 +58,8 @@ func (f *Fence) GrantReader(d, sentAt time.Duration) {
 	if until > 0 || r.on || !r.known {
 		f.cfg.Reader(until)
 	}
-	r.known, r.on = true, until > 0
+	r.known = true
+	r.on = until > 0
 }
 
 // DropReader releases the virtual IP for readers at once. It is called when mysqld is no longer running.

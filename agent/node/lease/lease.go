@@ -62,7 +62,8 @@ func Open(dir string, id raftfsm.NodeID, boot string, clock Clock) (*Lease, erro
 	var f leaseFile
 	// An unreadable file counts as no lease, so the starting agent makes a writable mysqld read-only.
 	if json.Unmarshal(b, &f) == nil && f.Boot == boot && f.Boot != "" {
-		l.epoch, l.deadline = f.Epoch, f.Deadline
+		l.epoch = f.Epoch
+		l.deadline = f.Deadline
 	}
 	l.file, err = os.OpenFile(l.path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -82,7 +83,8 @@ func (l *Lease) Grant(epoch uint64, sentAt, d time.Duration) {
 		l.mu.Unlock()
 		return
 	}
-	l.epoch, l.deadline = epoch, sentAt+d
+	l.epoch = epoch
+	l.deadline = sentAt + d
 	close(l.renewed)
 	l.renewed = make(chan struct{})
 	l.mu.Unlock()

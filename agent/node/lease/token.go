@@ -141,7 +141,8 @@ func loadTokens(f File) (*Tokens, error) {
 			continue // the file is truncated, so use the other slot
 		}
 		if seq, s, ok := decodeSlot(buf); ok && seq > t.seq {
-			t.seq, t.now = seq, s
+			t.seq = seq
+			t.now = s
 		}
 	}
 	if t.seq == 0 {
@@ -180,9 +181,11 @@ func (t *Tokens) Accept(o raftfsm.Order) (Verdict, error) {
 		}
 		return Repeated, nil
 	}
-	next.Token, next.Digest = o.Token, digest
+	next.Token = o.Token
+	next.Digest = digest
 	if o.Op == raftfsm.OpPromote {
-		next.Role, next.PrimaryEpoch = RolePrimary, o.Token.Epoch
+		next.Role = RolePrimary
+		next.PrimaryEpoch = o.Token.Epoch
 	}
 	if err := t.write(next); err != nil {
 		return Stale, err
@@ -198,7 +201,8 @@ func (t *Tokens) SetRole(by raftfsm.Token, role Role) error {
 	if next.Token != by || next.Role == role {
 		return nil
 	}
-	next.Role, next.PrimaryEpoch = role, 0
+	next.Role = role
+	next.PrimaryEpoch = 0
 	return t.write(next)
 }
 

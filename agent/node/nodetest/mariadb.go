@@ -105,7 +105,9 @@ func (s *Server) awaitWillingSource(ctx context.Context) error {
 			return err
 		}
 		err = s.change(ctx, "Follow", func() error {
-			s.Receiving, s.ioErr, s.retryAt = true, mysqlctl.ReplicaError{}, time.Time{}
+			s.Receiving = true
+			s.ioErr = mysqlctl.ReplicaError{}
+			s.retryAt = time.Time{}
 			return nil
 		})
 		if err != nil {

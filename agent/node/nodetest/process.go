@@ -21,12 +21,25 @@ func (s *State) Run() {
 	if s.UUID == "" {
 		s.UUID = s.group.newUUID()
 	}
-	s.Running, s.Runs, s.Frozen, s.DumpingCore, s.DiedSilently = true, s.Runs+1, false, false, false
-	s.dead, s.exit, s.clients = make(chan struct{}), make(chan struct{}), make(chan struct{})
-	s.ReadOnly, s.SemiSync, s.AckCount, s.Waiting, s.YesTx, s.NoTx = true, false, 1, 0, 0, 0
+	s.Running = true
+	s.Runs = s.Runs + 1
+	s.Frozen = false
+	s.DumpingCore = false
+	s.DiedSilently = false
+	s.dead = make(chan struct{})
+	s.exit = make(chan struct{})
+	s.clients = make(chan struct{})
+	s.ReadOnly = true
+	s.SemiSync = false
+	s.AckCount = 1
+	s.Waiting = 0
+	s.YesTx = 0
+	s.NoTx = 0
 	s.fences, s.acked = 0, map[string]int{}
 	s.Receiving, s.Ack, s.applying, s.ioErr = false, false, !s.networked(), mysqlctl.ReplicaError{}
-	s.stoppedBy, s.letGo, s.crashing = "", false, false
+	s.stoppedBy = ""
+	s.letGo = false
+	s.crashing = false
 	s.notify()
 	if exit := s.exit; s.networked() {
 		s.listen()
@@ -49,7 +62,10 @@ func (s *State) Die() {
 	if !s.Running {
 		return
 	}
-	s.Running, s.DumpingCore, s.waiters, s.dumps = false, false, nil, nil
+	s.Running = false
+	s.DumpingCore = false
+	s.waiters = nil
+	s.dumps = nil
 	s.Doom()
 	close(s.exit)
 	s.disconnect()

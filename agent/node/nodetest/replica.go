@@ -40,7 +40,9 @@ func (s *Server) Follow(ctx context.Context, src mysqlctl.Source, ack bool) erro
 	err := s.change(ctx, "Follow", func() error {
 		if !reflect.DeepEqual(s.Source, src) || s.Ack != ack || !s.Receiving {
 			s.disconnect()
-			s.Source, s.Receiving, s.ioErr = src, true, mysqlctl.ReplicaError{}
+			s.Source = src
+			s.Receiving = true
+			s.ioErr = mysqlctl.ReplicaError{}
 			s.setAck(ack)
 		}
 		s.ReadOnly, s.applying = true, true
@@ -175,7 +177,11 @@ func (s *Server) DiscardReceived(ctx context.Context) error {
 
 func (s *State) removeChannel() error {
 	s.disconnect()
-	s.Receiving, s.applying, s.Source, s.relay, s.Received = false, false, mysqlctl.Source{}, nil, gtid.Set{}
+	s.Receiving = false
+	s.applying = false
+	s.Source = mysqlctl.Source{}
+	s.relay = nil
+	s.Received = gtid.Set{}
 	if s.networked() {
 		s.sourceUUID = ""
 		return os.RemoveAll(s.relayLogFile())

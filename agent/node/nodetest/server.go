@@ -122,7 +122,11 @@ type State struct {
 func New(t testing.TB) *Server {
 	s := NewGroup(t, nil).Server("", "")
 	executed := gtid.MustParse(OtherUUID + ":1-10")
-	s.UUID, s.Executed, s.Logged, s.cluster, s.sourceUUID = OwnUUID, executed, executed, "c1", OtherUUID
+	s.UUID = OwnUUID
+	s.Executed = executed
+	s.Logged = executed
+	s.cluster = "c1"
+	s.sourceUUID = OtherUUID
 	s.accounts["ha_r_n1"] = account{}
 	s.StartFor, s.Version = 900*time.Millisecond, "9.7.4"
 	return s

@@ -37,7 +37,8 @@ func (m *ackMeter) observe(st *mysqlctl.Status, now time.Duration) {
 	if elapsed < ackWindow {
 		return
 	}
-	m.start, m.at = c, now
+	m.start = c
+	m.at = now
 	was, least := m.reported.Percent > 0, busyPercent
 	if was {
 		least = calmPercent
@@ -48,6 +49,7 @@ func (m *ackMeter) observe(st *mysqlctl.Status, now time.Duration) {
 	}
 	m.against++
 	if was == (found.Percent > 0) || m.against >= ackWindows {
-		m.reported, m.against = found, 0
+		m.reported = found
+		m.against = 0
 	}
 }

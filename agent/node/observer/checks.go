@@ -71,7 +71,9 @@ func (o *Observer) RunChecks(ctx context.Context) error {
 			problems = append(problems, tablespaces.problems(ctx, o.md.Monitor, o.md.Process.PID(), o.clock.Boottime())...)
 		}
 		o.checks.mu.Lock()
-		o.checks.pid, o.checks.login, o.checks.problems = pid, login, problems
+		o.checks.pid = pid
+		o.checks.login = login
+		o.checks.problems = problems
 		o.checks.mu.Unlock()
 		if refused := o.accountRefused(); refused != offered && o.offerRepair(ctx, refused) {
 			offered = refused

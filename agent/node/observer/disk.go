@@ -56,7 +56,8 @@ func (o *Observer) RunDiskProbes(ctx context.Context) error {
 		ended := o.clock.Boottime()
 		o.speed.add(ended, ended-probed)
 		before := o.disk
-		o.disk, o.probedAt = problem, probed
+		o.disk = problem
+		o.probedAt = probed
 		if before == nil {
 			o.diskAt = ended
 		}

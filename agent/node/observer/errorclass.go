@@ -9,7 +9,8 @@ import (
 func classifyErrors(r *raftfsm.Report) {
 	if e := r.StartError; e != nil {
 		cause, subject := flavor.StartCause(e.Text)
-		e.Class, e.Subject = raftfsm.ErrorClass(cause), subject
+		e.Class = raftfsm.ErrorClass(cause)
+		e.Subject = subject
 	}
 	c := r.Replica
 	if c == nil {

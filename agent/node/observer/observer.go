@@ -159,10 +159,19 @@ func (o *Observer) Invalidate() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.run++
-	o.seen, o.err, o.dumping, o.slowAt = false, nil, false, 0
-	o.refused, o.timedOut = nil, false
-	o.accounts, o.locked, o.logins, o.cluster = nil, nil, nil, ""
-	o.ackedAt, o.noTx, o.acks = 0, -1, ackMeter{}
+	o.seen = false
+	o.err = nil
+	o.dumping = false
+	o.slowAt = 0
+	o.refused = nil
+	o.timedOut = false
+	o.accounts = nil
+	o.locked = nil
+	o.logins = nil
+	o.cluster = ""
+	o.ackedAt = 0
+	o.noTx = -1
+	o.acks = ackMeter{}
 	o.applierErr = applierError{}
 	if o.disk != nil && o.disk.Code == coded.CodeDiskWait { // the problem belonged to the previous process
 		o.disk = nil
@@ -176,9 +185,11 @@ func (o *Observer) Invalidate() {
 func (o *Observer) ResetUnacked(now time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.noTx, o.recount = -1, now
+	o.noTx = -1
+	o.recount = now
 	o.async.set(false)
-	o.accounts, o.cluster = nil, ""
+	o.accounts = nil
+	o.cluster = ""
 }
 
 // Refresh is called after the agent has changed mysqld. Reports count as stale until the next poll, which also rereads
@@ -201,7 +212,8 @@ func (o *Observer) PostponeRefresh(until time.Duration) {
 func (o *Observer) requestPoll(now time.Duration) <-chan struct{} {
 	o.mu.Lock()
 	if !o.awaited {
-		o.asked, o.awaited = now, true
+		o.asked = now
+		o.awaited = true
 	}
 	done := o.next
 	o.mu.Unlock()
@@ -248,15 +260,21 @@ func (o *Observer) poll(ctx context.Context) {
 		o.mu.Unlock()
 		return
 	}
-	o.err, o.dumping = err, dumping
+	o.err = err
+	o.dumping = dumping
 	now := o.clock.Boottime()
 	o.recordRefusal(err, stopping, now)
 	if err == nil {
 		o.noticeStall(&st, now)
-		o.seen, o.status, o.at, o.awaited, o.changesSeen = true, st, now, false, changes
+		o.seen = true
+		o.status = st
+		o.at = now
+		o.awaited = false
+		o.changesSeen = changes
 		o.acks.observe(&st, now)
 		if st.Waiting == 0 || st.Source.YesTx != o.acked || o.ackedAt == 0 {
-			o.acked, o.ackedAt = st.Source.YesTx, now
+			o.acked = st.Source.YesTx
+			o.ackedAt = now
 		}
 		if o.noTx < 0 && began >= o.recount {
 			o.noTx = st.Source.NoTx
@@ -271,7 +289,8 @@ func (o *Observer) poll(ctx context.Context) {
 	}
 	slow := err == nil && (o.slowAt == 0 || (o.stale || now-o.slowAt > every) && now >= o.slowPostponed)
 	if slow {
-		o.slowAt, o.stale = now, false
+		o.slowAt = now
+		o.stale = false
 	}
 	o.mu.Unlock()
 
@@ -298,7 +317,10 @@ func (o *Observer) recordRefusal(err error, stopping bool, now time.Duration) {
 		o.timedOut = false
 	case stopping: // mysqld has removed its socket
 	case conn.AccountRefused(err), conn.Refused(err) && !o.timedOut:
-		o.refused, o.at, o.awaited, o.timedOut = err, now, false, false
+		o.refused = err
+		o.at = now
+		o.awaited = false
+		o.timedOut = false
 	case errors.Is(err, context.DeadlineExceeded):
 		o.timedOut = true
 	}

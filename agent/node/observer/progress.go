@@ -21,7 +21,8 @@ type receiving struct {
 // update records whether a poll shows that more of the same transaction has arrived since the previous poll.
 func (r *receiving) update(c *mysqlctl.ReplicaStatus, now time.Duration) {
 	if c == nil {
-		r.gtid, r.at = "", 0
+		r.gtid = ""
+		r.at = 0
 		return
 	}
 	if c.QueueingGTID != "" && c.QueueingGTID == r.gtid && c.HeartbeatAge >= 0 {

@@ -193,7 +193,9 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 		upSince = o.sup.UpSince()
 		unseen, refusal := o.refusal()
 		if unseen {
-			r.Mysqld, stateErr = raftfsm.MysqldStarting, refusal // mysqld rejects the agent, so its state is unknown, but it is not hung
+			// mysqld rejects the agent, so its state is unknown, but it is not hung
+			r.Mysqld = raftfsm.MysqldStarting
+			stateErr = refusal
 		}
 		r.Problems = append(slices.Clip(r.Problems), o.controlProblems(refusal)...)
 	}
@@ -216,10 +218,12 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 	case o.dumping:
 		r.Mysqld, stateErr = raftfsm.MysqldDown, errors.New("mysqld crashed and is writing a core file")
 	case dead:
-		r.Mysqld, stateErr = raftfsm.MysqldDown, supervisor.ErrExited
+		r.Mysqld = raftfsm.MysqldDown
+		stateErr = supervisor.ErrExited
 	default:
 		if silent := o.silence(now, upSince); silent > 0 {
-			r.Mysqld, r.HungFor = raftfsm.MysqldHung, silent
+			r.Mysqld = raftfsm.MysqldHung
+			r.HungFor = silent
 		} else if o.awaited && r.Slowdown > 0 {
 			r.PollingFor = now - o.asked
 		}
@@ -239,7 +243,8 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 			r.Unacked = uint64(unacked)
 		}
 		o.holdApplierError(r.Replica, now)
-		r.Accounts, r.AckWaits = o.accounts, o.acks.reported
+		r.Accounts = o.accounts
+		r.AckWaits = o.acks.reported
 		r.Problems = append(slices.Clip(r.Problems), o.logins...)
 		if !r.SuperReadOnly {
 			r.DisabledEvents = o.disabledEvents
@@ -310,13 +315,21 @@ func (o *Observer) holdApplierError(c *raftfsm.ReplicaReport, now time.Duration)
 
 // fill copies mysqld's status into a report.
 func fill(r *raftfsm.Report, st *mysqlctl.Status) {
-	r.Version, r.ServerUUID = st.Version, st.ServerUUID
+	r.Version = st.Version
+	r.ServerUUID = st.ServerUUID
 	r.Flavor, _ = FlavorOf(st.Version) // a server of an unsupported version has no status
-	r.ReadOnly, r.SuperReadOnly = st.ReadOnly, st.SuperReadOnly
-	r.Executed, r.Received, r.Purged = st.Executed, st.Received, st.Purged
-	r.SourceOn, r.WaitFor, r.NoTx = st.Source.Enforced(), st.Source.WaitForCount, uint64(max(st.Source.NoTx, 0))
-	r.Waiting, r.WaitingFor = st.Waiting, st.WaitingFor
-	r.AgentAcks, r.EncryptsLogs = st.OnlyAgentAcks, st.EncryptsLogs
+	r.ReadOnly = st.ReadOnly
+	r.SuperReadOnly = st.SuperReadOnly
+	r.Executed = st.Executed
+	r.Received = st.Received
+	r.Purged = st.Purged
+	r.SourceOn = st.Source.Enforced()
+	r.WaitFor = st.Source.WaitForCount
+	r.NoTx = uint64(max(st.Source.NoTx, 0))
+	r.Waiting = st.Waiting
+	r.WaitingFor = st.WaitingFor
+	r.AgentAcks = st.OnlyAgentAcks
+	r.EncryptsLogs = st.EncryptsLogs
 	for _, p := range st.Problems {
 		if p.Code == coded.CodeSyncRelay && !st.ReplicaAckWanted {
 			continue // a replica that does not acknowledge need not sync its relay log

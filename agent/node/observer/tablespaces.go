@@ -29,7 +29,9 @@ func (c *tablespaceCheck) problems(ctx context.Context, monitor mysqld.Monitor, 
 	if !c.clean && now >= c.due {
 		found, err := monitor.UnreadableTablespaces(ctx)
 		if err == nil {
-			c.clean, c.confirmed, c.last = found == "", found != "" && c.last != "", found
+			c.clean = found == ""
+			c.confirmed = found != "" && c.last != ""
+			c.last = found
 		}
 		if err != nil || c.confirmed {
 			c.due = now + tablespaceRetry

@@ -26,7 +26,8 @@ func (u *unwritableTimer) update(r *raftfsm.Report, now time.Duration) time.Dura
 	case r.Replica != nil && r.Replica.IOWanted:
 		*u = unwritableTimer{}
 	case u.primary && !u.stopped:
-		u.stopped, u.since = true, now-r.HungFor
+		u.stopped = true
+		u.since = now - r.HungFor
 	}
 	if !u.stopped {
 		return 0

@@ -67,7 +67,12 @@ func (r *diskSpace) fill(rep *raftfsm.Report) {
 		schemas, err := xtra.Schemas(r.dir)
 		r.blank = err == nil && len(schemas) == 0
 	}
-	rep.NoCopy, rep.Blank, rep.DataSize, rep.OldData, rep.OldWhy, rep.DiskFree = r.noCopy, r.blank, r.data, r.old, r.whyKept, r.free
+	rep.NoCopy = r.noCopy
+	rep.Blank = r.blank
+	rep.DataSize = r.data
+	rep.OldData = r.old
+	rep.OldWhy = r.whyKept
+	rep.DiskFree = r.free
 	rep.DiskReserve = r.reserve
 	if r.uncloned != "" {
 		rep.Engines = append(slices.Clip(rep.Engines), raftfsm.EngineReport{Engine: raftfsm.EngineClone, SkippedTables: r.uncloned})
@@ -93,7 +98,8 @@ func (rb *Rebuilder) InspectData() {
 	schemas, err := xtra.Schemas(rb.place.DataDir)
 	rb.space.mu.Lock()
 	defer rb.space.mu.Unlock()
-	rb.space.blank, rb.space.dir = err == nil && len(schemas) == 0, rb.place.DataDir
+	rb.space.blank = err == nil && len(schemas) == 0
+	rb.space.dir = rb.place.DataDir
 }
 
 // findUncloned finds the tables whose rows a clone of this server would lack.
@@ -263,7 +269,11 @@ func (rb *Rebuilder) measure() {
 		rb.space.reserve = space.Reserve
 	}
 	if due {
-		rb.space.data, rb.space.old, rb.space.sizedAt, rb.space.sizeTook, rb.space.sizeFree = data, old, now, took, free
+		rb.space.data = data
+		rb.space.old = old
+		rb.space.sizedAt = now
+		rb.space.sizeTook = took
+		rb.space.sizeFree = free
 	}
 }
 

@@ -58,7 +58,9 @@ func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFun
 		if scratchErr != nil {
 			return nil, nil, fmt.Errorf("cannot start the temporary server that CLONE needs when the data directory is a mount point: %w", scratchErr)
 		}
-		by, own, cleanUp = scratch, false, end
+		by = scratch
+		own = false
+		cleanUp = end
 	}
 	src := mysqlctl.Source{Host: o.Source.Host, Port: o.Source.Port, User: o.Source.User, Password: o.Source.Password}
 	return rb.watched(func(ctx context.Context, dir string, watch *copyWatch) error {

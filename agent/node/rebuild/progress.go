@@ -49,10 +49,12 @@ func (w *copyWatch) progress(p mysqlctl.CloneProgress) {
 		if d > 0 {
 			rate = int64(float64(p.Done-w.bytes) / d.Seconds())
 		}
-		w.at, w.bytes = now, p.Done
+		w.at = now
+		w.bytes = p.Done
 	}
 	w.rb.change(func(r *raftfsm.RebuildReport) {
-		r.Bytes, r.Total = p.Done, p.Estimate
+		r.Bytes = p.Done
+		r.Total = p.Estimate
 		switch {
 		case rate >= 0 && r.Rate > 0:
 			r.Rate = (r.Rate + rate) / 2

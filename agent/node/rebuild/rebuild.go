@@ -188,8 +188,12 @@ func (rb *Rebuilder) Begin(o raftfsm.Order) error {
 	done := make(chan struct{})
 	rb.mu.Lock()
 	rb.state = &raftfsm.RebuildReport{Index: o.Lease, Phase: raftfsm.CopyPreparing}
-	rb.floor, rb.unlogged = o.Keep, o.Unlogged
-	rb.running, rb.cancel, rb.done, rb.swapped = true, cancel, done, make(chan struct{})
+	rb.floor = o.Keep
+	rb.unlogged = o.Unlogged
+	rb.running = true
+	rb.cancel = cancel
+	rb.done = done
+	rb.swapped = make(chan struct{})
 	rb.mu.Unlock()
 	go func() {
 		defer close(done)

@@ -115,7 +115,8 @@ func (rb *Rebuilder) putInPlace(ctx context.Context, o raftfsm.Order, old xtra.R
 		}
 	}
 	if err == nil {
-		old.Position, old.Known = held.String(), true
+		old.Position = held.String()
+		old.Known = true
 	}
 	rb.passLogLocations()
 	if err := datadir.SavePersisted(rb.place.DataDir); err != nil {

@@ -37,9 +37,11 @@ func (r *record) add(epoch uint64, st mysqlctl.Status) {
 	if !r.describes(epoch, st.ServerUUID) || isOfEarlierEpoch && hasNewSource {
 		*r = record{}
 	}
-	r.Epoch, r.Server = epoch, st.ServerUUID
+	r.Epoch = epoch
+	r.Server = st.ServerUUID
 	if c != nil && c.IOState == "Yes" {
-		r.Source, r.SourceEpoch = c.SourceUUID, epoch
+		r.Source = c.SourceUUID
+		r.SourceEpoch = epoch
 	}
 	acks := st.ReplicaAckWanted && !st.OnlyAgentAcks
 	ackedUntilNow := r.Relay.Path != ""

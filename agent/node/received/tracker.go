@@ -65,7 +65,8 @@ func Open(cfg Config) *Tracker {
 	t := &Tracker{cfg: cfg, file: statefile.Received.In(cfg.DataDir), wake: make(chan struct{}, 1)}
 	t.polledAt, t.doubtedAt = cfg.Now(), cfg.Now()
 	saved, _, err := statefile.ReadJSON[record](t.file)
-	t.saved, t.record = saved, saved
+	t.saved = saved
+	t.record = saved
 	if err != nil {
 		t.record.Epoch = cfg.Epoch
 		t.doubt(err.Error())
@@ -87,7 +88,8 @@ func (t *Tracker) doubt(why string) {
 		"why", why)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.record.Incomplete, t.record.Relay = true, relayLog{}
+	t.record.Incomplete = true
+	t.record.Relay = relayLog{}
 	t.doubtedAt = t.cfg.Now()
 	wait.Signal(t.wake)
 }
@@ -134,7 +136,8 @@ func (t *Tracker) Observe(epoch, changes uint64, st mysqlctl.Status) {
 	if epoch < t.record.Epoch && t.record.sealed { // the poll began before the seal
 		return
 	}
-	t.polledAt, t.changes = t.cfg.Now(), changes
+	t.polledAt = t.cfg.Now()
+	t.changes = changes
 	t.behind = !st.Executed.Contains(t.record.Set)
 	t.record.add(epoch, st)
 	t.receives = st.ReplicaAckWanted && st.Replica != nil && st.Replica.IOState != "No"
@@ -154,7 +157,8 @@ func (t *Tracker) Lost(epoch, changes uint64, pos mysqlctl.Position) (set gtid.S
 	if !t.record.describes(epoch, pos.ServerUUID) {
 		return gtid.Set{}, false
 	}
-	t.record.Epoch, t.record.sealed = epoch, true
+	t.record.Epoch = epoch
+	t.record.sealed = true
 	if !pos.All().Contains(t.record.Set) {
 		set = t.record.Set
 	}

@@ -202,7 +202,8 @@ func (s *Supervisor) Adopt(ctx context.Context) {
 		cancel()
 	}
 	s.change(func() {
-		s.up, s.err = found && err == nil, err
+		s.up = found && err == nil
+		s.err = err
 		if s.up && !s.stopping {
 			s.ordered = false // the order must not also allow the start after the next crash
 		}
@@ -317,8 +318,10 @@ func (s *Supervisor) exited(fails int) int {
 		case !wanted:
 			fails++
 		}
-		s.up, s.stopping = false, false
-		s.upSince, s.err = 0, ErrExited
+		s.up = false
+		s.stopping = false
+		s.upSince = 0
+		s.err = ErrExited
 	})
 	s.cfg.OnExit(wanted)
 	return fails
@@ -331,7 +334,9 @@ func (s *Supervisor) start(ctx context.Context) bool {
 		if held = s.held; held { // Hold was called since the last check
 			return
 		}
-		s.starting, s.up, s.stopping = true, false, false
+		s.starting = true
+		s.up = false
+		s.stopping = false
 		s.began = s.clock.Boottime()
 		if s.inRow == 0 { // otherwise keep the last error until a start succeeds
 			s.err = nil
@@ -350,10 +355,12 @@ func (s *Supervisor) start(ctx context.Context) bool {
 		err = errors.Join(err, s.KillFor(ctx, KillStartTimeout, err))
 	}
 	s.change(func() {
-		s.starting, s.ordered = false, false
+		s.starting = false
+		s.ordered = false
 		if err == nil {
 			s.up, s.upSince = true, s.clock.Boottime()
-			s.inRow, s.err = 0, nil
+			s.inRow = 0
+			s.err = nil
 			return
 		}
 		s.failed++

@@ -168,7 +168,10 @@ func (s *service) advance(ctx context.Context, r api.Rolling, timer *waitTimer) 
 	event := ""
 	if err != nil {
 		failure := coded.From(err)
-		r.State, r.Doing, r.Error, event = api.RollingFailed, "", &failure, "stopped: "+failure.Msg
+		r.State = api.RollingFailed
+		r.Doing = ""
+		r.Error = &failure
+		event = "stopped: " + failure.Msg
 	} else if r.State == api.RollingDone {
 		event = "is complete"
 	}

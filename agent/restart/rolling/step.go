@@ -101,7 +101,9 @@ func (s step) planSwitchover(ctx context.Context) error {
 	if !s.cluster.CaughtUp(plan.Target) {
 		return blocked(plan.Name + " has not caught up")
 	}
-	s.Switchover.Target, s.Switchover.Seen, s.Doing = plan.Target, plan.Seen, "switching over to "+plan.Name
+	s.Switchover.Target = plan.Target
+	s.Switchover.Seen = plan.Seen
+	s.Doing = "switching over to " + plan.Name
 	return nil
 }
 
@@ -117,7 +119,10 @@ func (s step) awaitSwitchover(ctx context.Context) error {
 	case !out.Done:
 		return blocked("the switchover to " + state.Name(sw.Target) + " has not finished")
 	case out.OK:
-		s.Primary, s.Epoch, s.Doing, sw.Target = out.Primary, out.Epoch, "", ""
+		s.Primary = out.Primary
+		s.Epoch = out.Epoch
+		s.Doing = ""
+		sw.Target = ""
 		return nil
 	case out.Code == coded.CodeGivenUp && sw.Failures+1 < switchoverAttempts:
 		sw.Target, sw.Failures = "", sw.Failures+1

@@ -138,7 +138,9 @@ func (s *Session) copyFrom(ctx context.Context, source *Session, t *Table, from 
 		ctx, cancel := context.WithTimeout(ctx, batchTimeout)
 		defer cancel()
 		err := s.insert(ctx, head+strings.Repeat(tuple, rows)[1:], values)
-		values, rows, bytes = nil, 0, 0
+		values = nil
+		rows = 0
+		bytes = 0
 		return err
 	}
 	if err := s.exec(ctx, rawNames); err != nil {
@@ -149,7 +151,9 @@ func (s *Session) copyFrom(ctx context.Context, source *Session, t *Table, from 
 		if rows == batchRows || bytes+size > batchBytes || len(values)+len(row) > batchValues {
 			err = flush()
 		}
-		values, rows, bytes = append(values, row...), rows+1, bytes+size
+		values = append(values, row...)
+		rows = rows + 1
+		bytes = bytes + size
 		return err
 	})
 	if err == nil {

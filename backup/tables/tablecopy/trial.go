@@ -112,7 +112,9 @@ func (t *Trial) rewrite(ctx context.Context) (string, error) {
 			if missed := r.Skipped + r.Undone; missed > 0 {
 				return "", unproven("the SQL does not recognize %d of the %d changed rows of %s", missed, r.Changed(), sub.Old.Name)
 			}
-			r.settled, r.NoValue, r.HeldBack = live.settled, live.NoValue, live.HeldBack
+			r.settled = live.settled
+			r.NoValue = live.NoValue
+			r.HeldBack = live.HeldBack
 			script.Reverse(r)
 		case sub.Copy == Name{}:
 		case sub.Live == nil:

@@ -51,7 +51,9 @@ func changeTo(s *raftfsm.State, epoch uint64) (*Change, error) {
 		case epoch:
 			known, c.Primary = true, s.Name(r.Primary)
 		case epoch - 1:
-			c.Before, c.Why, c.Loss = s.Name(r.Primary), r.Why, r.Lossy
+			c.Before = s.Name(r.Primary)
+			c.Why = r.Why
+			c.Loss = r.Lossy
 			r = r.Decoded()
 			cause, target = r.Cause, r.Target
 		}
@@ -65,11 +67,15 @@ func changeTo(s *raftfsm.State, epoch uint64) (*Change, error) {
 	for _, e := range c.Events {
 		switch e = e.Decoded(); {
 		case e.Kind == raftfsm.CmdRevoke && e.Reason != "":
-			c.Why, cause, target = e.Reason, e.Cause, e.Name
+			c.Why = e.Reason
+			cause = e.Cause
+			target = e.Name
 		case e.Kind == raftfsm.CmdPromote:
 			c.Primary, c.Loss = e.Name, e.Loss
 		case e.Kind == raftfsm.CmdSettle:
-			c.Primary, c.Settled, c.OutageMS = e.Name, e.At, e.Outage
+			c.Primary = e.Name
+			c.Settled = e.At
+			c.OutageMS = e.Outage
 		}
 	}
 	c.setPrevious(s.Events)

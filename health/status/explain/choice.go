@@ -68,7 +68,9 @@ func observeNode(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, o raftfsm.
 	case !a.OK:
 		n.Error = a.Err
 	default:
-		n.Answered, n.Down, n.Error = true, !a.Running, a.ApplierError
+		n.Answered = true
+		n.Down = !a.Running
+		n.Error = a.ApplierError
 		n.Lacked = s.Floor.Beyond(a.Position()).Count()
 		n.ToApply = a.Position().Beyond(a.Executed).Count()
 	}

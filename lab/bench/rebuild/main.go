@@ -200,7 +200,9 @@ func (b *bench) quiet(ctx context.Context) error {
 			return fmt.Errorf("copy files: %w", err)
 		}
 		fmt.Printf("%d: ha rebuild %s; %s by a script %s; a copy of the files with cp %s\n", round, sec(h), method, sec(s), sec(f))
-		ha, script, files = append(ha, h), append(script, s), append(files, f)
+		ha = append(ha, h)
+		script = append(script, s)
+		files = append(files, f)
 	}
 	h, s, f := stage.Percentile(ha, 50), stage.Percentile(script, 50), stage.Percentile(files, 50)
 	ratio := s.Seconds() / h.Seconds()

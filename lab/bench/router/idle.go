@@ -152,7 +152,9 @@ func (b *idleBench) round(ctx context.Context, warmUp bool) error {
 	}
 	fmt.Printf("%s to %s: moved in %d ms (slowest insert %d ms), direct logins %d ms (slowest insert %d ms)\n",
 		primary.Name, target.Name, move.Milliseconds(), pause.Milliseconds(), logins.Milliseconds(), usual.Milliseconds())
-	b.logins, b.moves, b.pauses = append(b.logins, logins), append(b.moves, move), append(b.pauses, pause)
+	b.logins = append(b.logins, logins)
+	b.moves = append(b.moves, move)
+	b.pauses = append(b.pauses, pause)
 	return b.idle.check(ctx)
 }
 

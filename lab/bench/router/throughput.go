@@ -116,7 +116,9 @@ func (p *path) measure(ctx context.Context) error {
 	}
 	queries, _ := strconv.ParseFloat(match[1], 64)
 	rate, _ := strconv.ParseFloat(match[2], 64)
-	p.rates, p.queries, p.cpu = append(p.rates, rate), p.queries+queries, p.cpu+after.CPU-before.CPU
+	p.rates = append(p.rates, rate)
+	p.queries = p.queries + queries
+	p.cpu = p.cpu + after.CPU - before.CPU
 	return nil
 }
 

@@ -57,7 +57,9 @@ func (b *bench) open(ctx context.Context, name string, options ...string) (*serv
 	}
 	s := &server{Server: mysqlctl.New(c, slog.New(slog.DiscardHandler))}
 	cfg := mysql.NewConfig()
-	cfg.Net, cfg.Addr, cfg.User = "unix", c.Socket, "root"
+	cfg.Net = "unix"
+	cfg.Addr = c.Socket
+	cfg.User = "root"
 	connector, err := mysql.NewConnector(cfg)
 	if err != nil {
 		return nil, err

@@ -85,7 +85,9 @@ func startHA(ctx context.Context, c *column, at site) error {
 	if err != nil {
 		return err
 	}
-	c.stage, c.stop, c.semisync = st, st.Down, true
+	c.stage = st
+	c.stop = st.Down
+	c.semisync = true
 	primary, err := st.HealthyPrimary(ctx)
 	if err != nil {
 		return err

@@ -118,7 +118,9 @@ func poll(ctx context.Context, root *sql.DB) error {
 // haWithoutSyncsOf returns a column that uses ha's servers, while the syncs of some processes return at once.
 func haWithoutSyncsOf(role int) func(context.Context, *column, site) error {
 	return func(_ context.Context, c *column, at site) error {
-		c.login, c.servers, c.agents = at.ha.login, at.ha.servers, at.ha.agents
+		c.login = at.ha.login
+		c.servers = at.ha.servers
+		c.agents = at.ha.agents
 		c.semisync, c.borrowed = true, true
 		c.unsynced = c.pids()[role]
 		return nil

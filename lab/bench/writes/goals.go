@@ -42,7 +42,9 @@ func judge(c cell, found results) (verdicts []verdict) {
 		r := found.ratio(g.figure, g.other)
 		bound, good, bad := "least", r.low >= g.ratio, r.high < g.ratio
 		if g.atMost {
-			bound, good, bad = "most", r.high <= g.ratio, r.low > g.ratio
+			bound = "most"
+			good = r.high <= g.ratio
+			bad = r.low > g.ratio
 		}
 		v := verdict{unclear, fmt.Sprintf("%s: %s is %s times that of %s; the goal is at %s %.1f", c, g.figure.name, r, g.other, bound, g.ratio)}
 		if good {

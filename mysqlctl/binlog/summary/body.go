@@ -72,7 +72,8 @@ func (b *body) skip(n int64) {
 	b.bad = b.bad || n < 0
 	for n > 0 && b.fill() {
 		some := min(n, int64(len(b.window)))
-		b.window, n = b.window[some:], n-some
+		b.window = b.window[some:]
+		n = n - some
 	}
 }
 

@@ -123,7 +123,9 @@ func countRows(b *body, event replication.EventType, tables map[int64]*table) Ch
 		b.bad = true
 		return c
 	}
-	c.Schema, c.Table, c.Uncounted = t.schema, t.name, t.unknown
+	c.Schema = t.schema
+	c.Table = t.name
+	c.Uncounted = t.unknown
 	if t.unknown {
 		return c
 	}

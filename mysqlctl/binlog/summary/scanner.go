@@ -46,7 +46,8 @@ func (s *Scanner) Close() {
 // not wanted. Scan returns nil at the end of the log, or binlog.ErrIncomplete.
 func (s *Scanner) Scan(each func(Transaction)) error {
 	return s.Each(s.read, func(size int64) {
-		s.current.Bytes, s.wanted = size, false
+		s.current.Bytes = size
+		s.wanted = false
 		each(s.current.Transaction)
 	})
 }
@@ -55,7 +56,8 @@ func (s *Scanner) begin(h *binlog.TxHeader) {
 	s.current = builder{Transaction: Transaction{Time: h.At.UTC()}}
 	s.wanted = s.Wanted == nil || s.Wanted(h)
 	if s.wanted {
-		s.current.GTID, s.current.Changes = h.String(), []Change{}
+		s.current.GTID = h.String()
+		s.current.Changes = []Change{}
 	}
 	clear(s.tables)
 }
@@ -86,7 +88,8 @@ func (s *Scanner) read(first binlog.Event, size int64) (err error) {
 // describe adds what an event does to the current transaction.
 func (s *Scanner) describe(kind replication.EventType, b *body) {
 	if plain, ok := compressedKinds[kind]; ok {
-		kind, b.compressed = plain, true
+		kind = plain
+		b.compressed = true
 	}
 	switch {
 	case kind == replication.TABLE_MAP_EVENT:

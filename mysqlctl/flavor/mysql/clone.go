@@ -51,7 +51,9 @@ func (cloningPart) CloneProgress(ctx context.Context, q flavor.Querier) (flavor.
 			at.Done += done
 			at.Network += network
 			if state != "Not Started" {
-				at.Stage, at.State, at.Speed = stage, state, speed
+				at.Stage = stage
+				at.State = state
+				at.Speed = speed
 			}
 		}
 		return nil

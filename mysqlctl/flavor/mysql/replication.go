@@ -120,7 +120,9 @@ func (replicationPart) Channel(ctx context.Context, q flavor.Querier) (flavor.Ch
 	if errors.Is(err, sql.ErrNoRows) {
 		return flavor.Channel{}, nil
 	}
-	c.TLS.Enabled, c.TLS.VerifyName, c.Connecting = ssl == "YES", named == "YES", state == "CONNECTING"
+	c.TLS.Enabled = ssl == "YES"
+	c.TLS.VerifyName = named == "YES"
+	c.Connecting = state == "CONNECTING"
 	return c, err
 }
 
