@@ -54,7 +54,9 @@ func (d *judge) checkStop(m Member) Refusal {
 		return Refusal{} // no commit waits for anyone
 	}
 	// A member of the ack set is needed even if it has not connected to the primary yet, as after a switchover.
-	if m.ID != d.s.Primary && (!d.s.IsAcker(m.ID) && !d.readySpare(m.ID) || n.Live(d.s) && n.Report.Mysqld != MysqldRunning) {
+	acknowledges := d.s.IsAcker(m.ID) || d.readySpare(m.ID)
+	alreadyStopped := n.Live(d.s) && n.Report.Mysqld != MysqldRunning
+	if m.ID != d.s.Primary && (!acknowledges || alreadyStopped) {
 		return Refusal{}
 	}
 	left, waitFor := d.ackersWithout(m.ID)
@@ -180,7 +182,11 @@ func Protects(s *State, v *View, id NodeID) bool {
 func Returning(s *State, v *View, id NodeID) bool {
 	n := v.Node(id)
 	r := n.Report
-	if !n.Live(s) || HasProblem(r, coded.CodeKeptDown) || r.Replica != nil && r.Replica.SQLError != "" {
+	if !n.Live(s) {
+		return false
+	}
+	applierFailed := r.Replica != nil && r.Replica.SQLError != ""
+	if applierFailed || HasProblem(r, coded.CodeKeptDown) {
 		return false
 	}
 	no := Fitness(s, v, id, UseAck)

@@ -74,13 +74,15 @@ func (d accountPlanner) unlockOnReplicas(p *NodeView) {
 	if p.Report == nil || p.Report.Locked == nil {
 		return // the primary's agent has not listed the locked accounts yet, or is too old to do so
 	}
-	if !slices.ContainsFunc(d.v.Nodes, func(n NodeView) bool { return n.ID != d.s.Primary && n.Report != nil && len(n.Report.Locked) > 0 }) {
+	replicaHasLocks := func(n NodeView) bool { return n.ID != d.s.Primary && n.Report != nil && len(n.Report.Locked) > 0 }
+	if !slices.ContainsFunc(d.v.Nodes, replicaHasLocks) {
 		return
 	}
 	var locked []Account
 	for _, m := range d.s.LogMembers() {
 		user := m.ReplicationUser()
-		if !d.s.IsAcker(m.ID) && m.ID != d.s.Primary && !d.cannotAcknowledge(m.ID) || slices.Contains(p.Report.Locked, user) {
+		staysLocked := !d.s.IsAcker(m.ID) && m.ID != d.s.Primary && !d.cannotAcknowledge(m.ID)
+		if staysLocked || slices.Contains(p.Report.Locked, user) {
 			continue // the account must stay locked, or has to be unlocked on the primary first
 		}
 		if slices.ContainsFunc(d.s.DataMembers(), func(o Member) bool { return o.ID != d.s.Primary && d.lockedOn(p, o.ID, user) }) {
@@ -103,7 +105,9 @@ func (d accountPlanner) lockedOn(p *NodeView, id NodeID, user string) bool {
 		return false // the replica would not receive the unlock
 	}
 	last := p.lastOrder(OpAccounts)
-	if a := okAnswer(last); a != nil && last.Order.Everywhere && (!n.Report.Executed.Contains(a.Executed) || last.Age < unlockReportDelay) {
+	a := okAnswer(last)
+	unlockedEverywhere := a != nil && last.Order.Everywhere
+	if unlockedEverywhere && (!n.Report.Executed.Contains(a.Executed) || last.Age < unlockReportDelay) {
 		d.recheck(time.Second)
 		return false
 	}
@@ -138,7 +142,12 @@ func (d accountPlanner) replicateMissing(p *NodeView) {
 		account := m.account()
 		if slices.Contains(p.Report.Accounts, account.User) && slices.ContainsFunc(d.s.DataMembers(), func(o Member) bool {
 			n := d.v.Node(o.ID)
-			return o.ID != p.ID && d.running(n) && n.Report.Accounts != nil && !slices.Contains(n.Report.Accounts, account.User) && d.follows(n.Report, n.Report.Replica != nil && n.Report.Replica.AckWanted)
+			if o.ID == p.ID || !d.running(n) {
+				return false
+			}
+			lacksAccount := n.Report.Accounts != nil && !slices.Contains(n.Report.Accounts, account.User)
+			acknowledges := n.Report.Replica != nil && n.Report.Replica.AckWanted
+			return lacksAccount && d.follows(n.Report, acknowledges)
 		}) {
 			lacking = append(lacking, account)
 		}

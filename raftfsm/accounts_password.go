@@ -18,7 +18,11 @@ func (d accountPlanner) lacksPassword(m Member) bool {
 // record, and every coordinator derives the same password, so an interrupted repair is repeated.
 func (d accountPlanner) supplyPassword(p *NodeView) {
 	m, found := find(d.s.Members, func(m Member) bool {
-		return d.lacksPassword(m) && (m.HoldsLog() || slices.Contains(p.Report.Accounts, m.ReplicationUser()) || slices.Contains(p.Report.Locked, m.ReplicationUser()))
+		if !d.lacksPassword(m) {
+			return false
+		}
+		user := m.ReplicationUser()
+		return m.HoldsLog() || slices.Contains(p.Report.Accounts, user) || slices.Contains(p.Report.Locked, user)
 	})
 	if !found {
 		return

@@ -22,7 +22,8 @@ const maxEntryBacklog = 1000
 func (d ackPlanner) changeAcks(p *NodeView) bool {
 	// After a client has killed a waiting commit, the primary still waits for all others. A barrier then restores
 	// the recorded count, so the primary need not stop waiting in between.
-	if d.s.Flavor.KillReleases && d.s.Intent == nil && p.Report.Unacked > 0 && EnforcedAcks(p.Report) > d.s.K && min(len(d.attached()), d.s.KPolicy()) > d.s.K {
+	commitKilled := d.s.Flavor.KillReleases && p.Report.Unacked > 0 && EnforcedAcks(p.Report) > d.s.K
+	if commitKilled && d.s.Intent == nil && min(len(d.attached()), d.s.KPolicy()) > d.s.K {
 		d.commit(Command{Kind: CmdIntent, Intent: &Intent{Kind: IntentRaise, K: d.s.K + 1}})
 		return true
 	}
@@ -73,7 +74,8 @@ func (d ackPlanner) mayEnter(p *NodeView, m Member) bool {
 	// A lagging applier slows a failover down but loses no row, so a lagging acker is better than none if
 	// there are too few. (An async primary can outrun its replicas' appliers forever.) The same goes for an
 	// overloaded host, which might soon have to leave again.
-	if (c.Lag > d.s.Policy.MaxAckerLag/2 || r.Overloaded()) && len(d.healthyAckers(p)) >= d.s.KPolicy() && !d.neededDespiteLag(p, m.ID) {
+	slow := c.Lag > d.s.Policy.MaxAckerLag/2 || r.Overloaded()
+	if slow && len(d.healthyAckers(p)) >= d.s.KPolicy() && !d.neededDespiteLag(p, m.ID) {
 		return false
 	}
 	return d.errantOf(p, r).IsEmpty() && p.Report.Executed.Beyond(r.Position()).Count() <= maxEntryBacklog
@@ -136,7 +138,8 @@ func (d ackPlanner) shouldLeave(p *NodeView, a Acker) bool {
 	// A lagging acker stays in the ack set if there are too few others. Otherwise it would be removed and
 	// added again in an endless loop.
 	late := c.Lag > d.s.Policy.MaxAckerLag && d.attachedExcept(a.Node) >= d.s.KPolicy() && !d.neededDespiteLag(p, a.Node)
-	return !c.SQLRunning && c.SQLError != "" && d.removable(n).IsEmpty() || late || d.unreliableAcks(a.Node) || d.redundant(p, a.Node)
+	failedForGood := !c.SQLRunning && c.SQLError != "" && d.removable(n).IsEmpty()
+	return failedForGood || late || d.unreliableAcks(a.Node) || d.redundant(p, a.Node)
 }
 
 // connectTimeout is how long an acker may need to connect while commits are asynchronous.

@@ -31,8 +31,8 @@ func Acknowledges(s *State, v *View, id NodeID) bool {
 	if n.Live(s) {
 		r := n.Report.Replica
 		// If mysqld is hung, the report contains an outdated replication status.
-		return n.Report.Mysqld == MysqldRunning && r != nil && r.IORunning && r.Ack && r.SourceUUID == s.PrimaryUUID &&
-			(!short || v.paced(r.Silence) < s.Policy.DeadAfter)
+		connected := n.Report.Mysqld == MysqldRunning && r != nil && r.IORunning && r.Ack && r.SourceUUID == s.PrimaryUUID
+		return connected && (!short || v.paced(r.Silence) < s.Policy.DeadAfter)
 	}
 	return !short
 }

@@ -41,7 +41,8 @@ func (d ackPlanner) willAcknowledge(p *NodeView, m Member) bool {
 	case n.Report.Mysqld == MysqldRunning:
 		if !d.needsRebuild(p, n) && !d.mustNotReplay(p, n) {
 			c := n.Report.Replica
-			return !d.unreliableAcks(m.ID) && (c == nil || c.IOError == "" && c.SQLError == "")
+			failed := c != nil && (c.IOError != "" || c.SQLError != "")
+			return !d.unreliableAcks(m.ID) && !failed
 		}
 		_, refusal := d.rebuilds.autoRebuildRefusal(m, "has diverged")
 		return refusal == ""
@@ -55,7 +56,11 @@ func (d ackPlanner) willAcknowledge(p *NodeView, m Member) bool {
 func (d ackPlanner) blocksOwnRebuild(p *NodeView, a Acker) bool {
 	m, _ := d.s.Member(a.Node)
 	n := d.v.Node(a.Node)
-	if m.Witness || d.s.Policy.Availability == Strict || !d.holdsLease(p) || m.Leaving || !d.fresh(n) || !d.needsRebuild(p, n) || d.awaitsOtherAcker(p, a.Node) {
+	if m.Witness || d.s.Policy.Availability == Strict || !d.holdsLease(p) {
+		return false
+	}
+	awaitsRebuild := !m.Leaving && d.fresh(n) && d.needsRebuild(p, n)
+	if !awaitsRebuild || d.awaitsOtherAcker(p, a.Node) {
 		return false
 	}
 	_, refusal := d.rebuilds.autoRebuildRefusal(m, "has diverged")

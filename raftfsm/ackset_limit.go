@@ -26,7 +26,8 @@ func KeepsSpares(s *State) bool { return s.Flavor.OneAck || WantsTwoZones(s, s.P
 // NoPlaceFor reports whether a member stays outside the ack set even if it is healthy, because the set or the share
 // of the primary's zone in it is full.
 func (s *State) NoPlaceFor(id NodeID) bool {
-	return id != s.Primary && !s.IsAcker(id) && (s.ackSetFull() || zoneFull(s, id))
+	outside := id != s.Primary && !s.IsAcker(id)
+	return outside && (s.ackSetFull() || zoneFull(s, id))
 }
 
 // Spare reports whether a member is outside the ack set only because that has no place for it.
@@ -58,7 +59,8 @@ func (d *judge) drawbackUnder(primary, id NodeID) drawback {
 // drawbackOf returns a member's drawback as an acker of the current primary.
 func (d ackPlanner) drawbackOf(p *NodeView, id NodeID) drawback {
 	r := d.v.Node(id).Report
-	if d.broken(p, id) || d.lastToStop(id) || r != nil && r.Replica != nil && r.Replica.Lag > d.s.Policy.MaxAckerLag && !d.neededDespiteLag(p, id) {
+	lags := r != nil && r.Replica != nil && r.Replica.Lag > d.s.Policy.MaxAckerLag
+	if d.broken(p, id) || d.lastToStop(id) || (lags && !d.neededDespiteLag(p, id)) {
 		return failing
 	}
 	return d.drawbackUnder(d.s.Primary, id)
@@ -77,11 +79,16 @@ func (d ackPlanner) lastToStop(id NodeID) bool {
 func (d ackPlanner) broken(p *NodeView, id NodeID) bool {
 	m, _ := d.s.Member(id)
 	n, policy := d.v.Node(id), &d.s.Policy
-	if m.barredFromAcks() || d.s.RebuildRequested(id) || n.Detached >= policy.AckerGone || n.Age > policy.Lease || d.unreliableAcks(id) {
+	absent := n.Detached >= policy.AckerGone || n.Age > policy.Lease
+	if m.barredFromAcks() || d.s.RebuildRequested(id) || absent || d.unreliableAcks(id) {
 		return true
 	}
 	r := n.Report
-	return r != nil && (d.needsRebuild(p, n) || r.Replica != nil && r.Replica.SQLError != "")
+	if r == nil {
+		return false
+	}
+	applierFailed := r.Replica != nil && r.Replica.SQLError != ""
+	return d.needsRebuild(p, n) || applierFailed
 }
 
 // entrants returns the replicas outside the ack set, in the order in which they are considered for it.
@@ -105,7 +112,11 @@ func compareAsSuccessors(a, b Member) int {
 // hasPlaceFor reports whether the ack set has a free place for a member, or an acker that is worse than it. If all
 // ackers are lost together, as with their zone, a spare does not wait until they count as gone.
 func (d ackPlanner) hasPlaceFor(p *NodeView, id NodeID) bool {
-	return !d.s.ackSetFull() || len(d.attached()) == 0 && d.holdsLease(p) || d.countAsGood(p, d.s.Ackers, id) < limitedAckers
+	if !d.s.ackSetFull() {
+		return true
+	}
+	allAckersLost := len(d.attached()) == 0 && d.holdsLease(p)
+	return allAckersLost || d.countAsGood(p, d.s.Ackers, id) < limitedAckers
 }
 
 // displaced reports whether an acker has lost its place, because enough others that are as good acknowledge.

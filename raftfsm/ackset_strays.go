@@ -59,7 +59,9 @@ func (d ackPlanner) disconnectStrays(p *NodeView) {
 			return
 		}
 	}
-	if o := p.lastOrder(OpBarrier); d.s.K == 0 || okAnswer(o) != nil && (p.Seen < o.Seen || p.Report.Stale) {
+	o := p.lastOrder(OpBarrier)
+	reportPrecedesBarrier := okAnswer(o) != nil && (p.Seen < o.Seen || p.Report.Stale)
+	if d.s.K == 0 || reportPrecedesBarrier {
 		return // the primary's report may still list replicas that have since been disconnected
 	}
 	strays := d.s.Strays(p.Report)
@@ -82,7 +84,12 @@ func (d ackPlanner) disconnectStrays(p *NodeView) {
 // never certain for a hung mysqld, which may acknowledge when it resumes.
 func (d *facts) cannotAcknowledge(id NodeID) bool {
 	n := d.v.Node(id)
-	return d.fresh(n) && n.Report.Mysqld != MysqldHung && !n.Report.Stale && (n.Report.Replica == nil || !n.Report.Replica.AckWanted) && !d.mayAckWithoutMysqld(n) && !d.ackOrderPending(n)
+	known := d.fresh(n) && n.Report.Mysqld != MysqldHung && !n.Report.Stale
+	if !known {
+		return false
+	}
+	setToAcknowledge := n.Report.Replica != nil && n.Report.Replica.AckWanted
+	return !setToAcknowledge && !d.mayAckWithoutMysqld(n) && !d.ackOrderPending(n)
 }
 
 // mayAckWithoutMysqld reports whether a node's agent may be acknowledging commits while its mysqld is down,
@@ -96,11 +103,13 @@ func (d *facts) mayAckWithoutMysqld(n *NodeView) bool {
 	if p := d.v.Node(d.s.Primary); d.fresh(p) && slices.Contains(d.s.Strays(p.Report), m.ServerUUID) {
 		return true
 	}
-	if by := d.s.Policy.AcksBy; n.Report.Level >= levelReceiverEnds || by != AcksByAgent && by != AcksByAuto {
+	agentsAcknowledge := d.s.Policy.AcksBy == AcksByAgent || d.s.Policy.AcksBy == AcksByAuto
+	if n.Report.Level >= levelReceiverEnds || !agentsAcknowledge {
 		return false
 	}
 	o := n.currentOrder(OpExclude, d.s) // the order fails if mysqld is down, but the agent has stopped acknowledging by then
-	return o == nil || o.Answer == nil || !o.Answer.OK && o.Answer.Code != coded.CodeFailed
+	stopped := o != nil && o.Answer != nil && (o.Answer.OK || o.Answer.Code == coded.CodeFailed)
+	return !stopped
 }
 
 // ackOrderPending reports whether a member that has left the ack set could still obey a delayed order to

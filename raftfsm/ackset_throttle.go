@@ -28,7 +28,8 @@ func (s *State) Throttling(id NodeID) Throttle {
 			ready++
 		}
 	}
-	if s.Phase != PhaseSettled || !s.IsAcker(id) || needed <= 0 || ready > 0 && ready < needed {
+	tooFewReady := ready > 0 && ready < needed
+	if s.Phase != PhaseSettled || !s.IsAcker(id) || needed <= 0 || tooFewReady {
 		return Throttle{}
 	}
 	switchover := s.Request != nil && s.Request.Kind == RequestSwitchover

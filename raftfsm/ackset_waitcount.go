@@ -91,14 +91,20 @@ func (d ackPlanner) awaitsConnection() bool {
 	return slices.ContainsFunc(d.s.Members, func(m Member) bool {
 		n := d.v.Node(m.ID)
 		o := n.lastOrder(OpFollow)
-		ordered := o != nil && (o.InFlight || okAnswer(o) != nil && o.Age < d.s.Policy.AcksShort)
+		justAnswered := okAnswer(o) != nil && o.Age < d.s.Policy.AcksShort
+		ordered := (o != nil && o.InFlight) || justAnswered
 		if !d.s.IsAcker(m.ID) {
 			return ordered && d.v.PhaseAge < limit && Spare(d.s, d.v, m.ID)
 		}
 		if planned {
-			return d.fresh(n) && n.Report.Mysqld != MysqldDown && !d.hangs(n) && !Acknowledges(d.s, d.v, m.ID) && d.v.PhaseAge < limit
+			alive := d.fresh(n) && n.Report.Mysqld != MysqldDown && !d.hangs(n)
+			return alive && !Acknowledges(d.s, d.v, m.ID) && d.v.PhaseAge < limit
 		}
-		return d.running(n) && n.Detached < limit && (ordered || n.Report.Replica != nil && !n.Report.Replica.AckWanted)
+		if !d.running(n) || n.Detached >= limit {
+			return false
+		}
+		awaitsOrder := n.Report.Replica != nil && !n.Report.Replica.AckWanted
+		return ordered || awaitsOrder
 	})
 }
 
@@ -157,7 +163,8 @@ func EnforcedAcks(r *Report) int {
 // configured, or has completed commits without any.
 func (d ackPlanner) recordActualK(p *NodeView) bool {
 	fewer := d.acksDiffer(p) && EnforcedAcks(p.Report) < d.s.K
-	if d.s.K == 0 || !fewer && p.Report.Unacked == 0 || !d.reportedSinceAckOrders(p) {
+	weaker := fewer || p.Report.Unacked != 0
+	if d.s.K == 0 || !weaker || !d.reportedSinceAckOrders(p) {
 		return false
 	}
 	k, why := 0, "mysqld completed commits without waiting for acknowledgements"

@@ -111,7 +111,17 @@ func (d *decider) superviseSettled() {
 		d.recheck(retryStep)
 		return
 	}
-	if d.recordGaps() || d.switchover.prepare(p) || d.membership.recordUUIDs() || d.membership.recordCheckpoints() || d.acks.lowerK() || d.acks.recordActualK(p) || d.acks.changeAcks(p) || d.membership.removeLeaving() || d.membership.raiseLevel() {
+	// The first step that has something to do ends this decision.
+	busy := d.recordGaps() ||
+		d.switchover.prepare(p) ||
+		d.membership.recordUUIDs() ||
+		d.membership.recordCheckpoints() ||
+		d.acks.lowerK() ||
+		d.acks.recordActualK(p) ||
+		d.acks.changeAcks(p) ||
+		d.membership.removeLeaving() ||
+		d.membership.raiseLevel()
+	if busy {
 		return
 	}
 	d.acks.disconnectStrays(p)

@@ -147,7 +147,11 @@ func (s *State) ackSet() *AckSet {
 // a request for any member matches.
 func (e Event) IsRequest(s *State, kind RequestKind, target NodeID) bool {
 	e = e.Decoded()
-	return e.Outcome == Asked && e.Request == kind && (target == "" || e.Node == target || e.Node == "" && e.Name == s.Name(target))
+	if e.Outcome != Asked || e.Request != kind {
+		return false
+	}
+	byName := e.Node == "" && e.Name == s.Name(target)
+	return target == "" || e.Node == target || byName
 }
 
 // EndsRequest reports whether the event aborts a request.

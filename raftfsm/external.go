@@ -151,7 +151,8 @@ func (d *decider) reconcileExternal() {
 	}
 	// Turn semi-sync on only after catching up with the external source, or its commits would wait for the backlog.
 	c := p.Report.Replica
-	acks := o.Acks && c != nil && c.IORunning && (c.AckWanted || c.Lag < time.Second)
+	receives := c != nil && c.IORunning
+	acks := o.Acks && receives && (c.AckWanted || c.Lag < time.Second)
 	if !followsExternal(p.Report, o, acks) {
 		d.ensure(Order{To: o.Receiver, Op: OpFollow, Ack: acks, Source: &Source{Host: o.Host, Port: o.Port, User: o.User, Password: o.Password}})
 	}
@@ -177,8 +178,12 @@ func (d *decider) futureAckers(p *NodeView) []Acker {
 	var out []Acker
 	for _, m := range d.s.DataMembers() {
 		n := d.v.Node(m.ID)
-		if m.ID == p.ID || m.barredFromAcks() || d.s.Rebuilding(m.ID) || d.s.RebuildRequested(m.ID) || !d.running(n) || n.Report.noData() ||
-			n.Report.ServerUUID == "" || n.Report.ServerUUID != m.ServerUUID || !slices.Contains(p.Report.Accounts, m.ReplicationUser()) {
+		excluded := m.ID == p.ID || m.barredFromAcks() || d.s.Rebuilding(m.ID) || d.s.RebuildRequested(m.ID)
+		if excluded || !d.running(n) || n.Report.noData() {
+			continue
+		}
+		uuidRecorded := n.Report.ServerUUID != "" && n.Report.ServerUUID == m.ServerUUID
+		if !uuidRecorded || !slices.Contains(p.Report.Accounts, m.ReplicationUser()) {
 			continue
 		}
 		c := n.Report.Replica
@@ -229,14 +234,19 @@ func (d *decider) chooseReceiver() NodeID {
 	m, member := d.s.Member(current)
 	n := d.v.Node(current)
 	others := slices.DeleteFunc(d.s.DataMembers(), func(m Member) bool { return !fit(m) })
-	if member && !m.barredFromAcks() && (n.Age <= d.s.Policy.DeadAfter && (n.Report == nil || n.Report.Mysqld != MysqldDown && !d.hangs(n))) {
+	failed := func() bool { return n.Report != nil && (n.Report.Mysqld == MysqldDown || d.hangs(n)) }
+	if member && !m.barredFromAcks() && n.Age <= d.s.Policy.DeadAfter && !failed() {
 		// Choose another member if the current one may not be promoted, or if its IO thread has failed and
 		// another member has more transactions.
 		promotable := func(o Member) bool { return m.NoPromote && !o.NoPromote }
 		more := func(o Member) bool {
 			r := n.Report
-			return r != nil && r.Mysqld == MysqldRunning && r.Replica != nil && !r.Replica.IORunning && r.Replica.IOError != "" &&
-				!d.v.Node(o.ID).Report.Position().Minus(d.writtenByMembers(d.v.Node(o.ID).Report.Position())).Minus(r.Position()).IsEmpty()
+			if r == nil || r.Mysqld != MysqldRunning {
+				return false
+			}
+			receiverFailed := r.Replica != nil && !r.Replica.IORunning && r.Replica.IOError != ""
+			other := d.v.Node(o.ID).Report.Position()
+			return receiverFailed && !other.Minus(d.writtenByMembers(other)).Minus(r.Position()).IsEmpty()
 		}
 		others = slices.DeleteFunc(others, func(o Member) bool { return !promotable(o) && (!more(o) || o.NoPromote) })
 		if len(others) == 0 {
@@ -261,5 +271,6 @@ func (d *decider) chooseReceiver() NodeID {
 // is still connecting counts.
 func followsExternal(r *Report, o ExternalSource, acks bool) bool {
 	c := r.Replica
-	return r.SuperReadOnly && c != nil && c.SourceHost == o.Host && c.SourcePort == o.Port && c.IOWanted && c.SQLRunning && c.AckWanted == acks
+	fromExternal := c != nil && c.SourceHost == o.Host && c.SourcePort == o.Port
+	return r.SuperReadOnly && fromExternal && c.IOWanted && c.SQLRunning && c.AckWanted == acks
 }

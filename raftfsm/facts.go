@@ -27,7 +27,10 @@ func (d *facts) recheck(after time.Duration) {
 
 // fresh reports whether the node has been seen recently and may be given orders.
 func (d *facts) fresh(n *NodeView) bool {
-	return n.Live(d.s) && !d.s.HandsOff(n.ID) && (n.ID != d.s.Primary || !d.primaryLost(n))
+	if !n.Live(d.s) || d.s.HandsOff(n.ID) {
+		return false
+	}
+	return n.ID != d.s.Primary || !d.primaryLost(n)
 }
 
 // running reports whether a node has been seen recently, may be given orders, and has a mysqld that responds.
@@ -68,16 +71,24 @@ func (d *facts) follows(r *Report, acker bool) bool {
 	p, _ := d.s.Member(d.s.Primary)
 	m, _ := d.s.Member(r.Node)
 	c := r.Replica
-	return r.SuperReadOnly && c != nil && c.SourceHost == p.MySQLHost && c.SourcePort == p.MySQLPort &&
-		(c.User == "" || c.User == m.ReplicationUser()) && !d.needsPassword(m, c) &&
-		c.IOWanted && c.SQLRunning && c.AckWanted == acker &&
-		(!c.IORunning || c.SourceUUID == d.s.PrimaryUUID)
+	if !r.SuperReadOnly || c == nil {
+		return false
+	}
+	atPrimary := c.SourceHost == p.MySQLHost && c.SourcePort == p.MySQLPort
+	ownAccount := c.User == "" || c.User == m.ReplicationUser()
+	runs := c.IOWanted && c.SQLRunning && c.AckWanted == acker
+	otherServer := c.IORunning && c.SourceUUID != d.s.PrimaryUUID
+	return atPrimary && ownAccount && !d.needsPassword(m, c) && runs && !otherServer
 }
 
 // replicatesFromPrimary reports whether a replica receives and applies the primary's transactions, or is about to again.
 func (d *facts) replicatesFromPrimary(n *NodeView) bool {
 	c := n.Report.Replica
-	return c != nil && c.SQLRunning && (c.IORunning && c.SourceUUID == d.s.PrimaryUUID || d.reconnecting(n))
+	if c == nil || !c.SQLRunning {
+		return false
+	}
+	receives := c.IORunning && c.SourceUUID == d.s.PrimaryUUID
+	return receives || d.reconnecting(n)
 }
 
 // reconnecting reports whether a replica's IO thread is between two connections to the primary. The thread
@@ -85,8 +96,9 @@ func (d *facts) replicatesFromPrimary(n *NodeView) bool {
 func (d *facts) reconnecting(n *NodeView) bool {
 	p, _ := d.s.Member(d.s.Primary)
 	c, order := n.Report.Replica, n.lastOrder(OpFollow)
-	return c.SourceHost == p.MySQLHost && c.SourcePort == p.MySQLPort && !c.IORunning && c.IOError == "" &&
-		(c.IOWanted || order != nil && (order.InFlight || order.Age < time.Second))
+	atPrimary := c.SourceHost == p.MySQLHost && c.SourcePort == p.MySQLPort
+	justOrdered := order != nil && (order.InFlight || order.Age < time.Second)
+	return atPrimary && !c.IORunning && c.IOError == "" && (c.IOWanted || justOrdered)
 }
 
 func (d *facts) isDonor(id NodeID) bool {

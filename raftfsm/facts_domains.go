@@ -91,8 +91,9 @@ const levelRelaxed = 4
 // MayRelaxOrder reports whether a replica's source is the primary, and no change of primary is being prepared. Its applier
 // may then pass its own statements. order is the token of the replica's last order, which s must not be older than.
 func MayRelaxOrder(s *State, order Token, sourceUUID string) bool {
-	return s.At(levelRelaxed) && s.AuthIndex >= order.Index && s.External == nil && s.Request == nil && s.Phase != PhaseRevoke &&
-		s.Primary != "" && sourceUUID == s.PrimaryUUID
+	calm := s.External == nil && s.Request == nil && s.Phase != PhaseRevoke
+	followsPrimary := s.Primary != "" && sourceUUID == s.PrimaryUUID
+	return s.At(levelRelaxed) && s.AuthIndex >= order.Index && calm && followsPrimary
 }
 
 // prepareOrder returns the order that makes a sealed member apply its relay log.
@@ -108,7 +109,8 @@ func (d *facts) prepareOrder(x sealed) Order {
 // sealAnswer returns the position with which a member has answered the seal order o, or nil. In a failover, that may be
 // a provisional answer, which stays valid while the order is repeated. Another member can be promoted meanwhile.
 func (d failoverPlanner) sealAnswer(o *OrderView) *Answer {
-	if a := okAnswer(o); a != nil || o == nil || d.s.Request != nil && d.s.Request.Kind != RequestFailover {
+	planned := d.s.Request != nil && d.s.Request.Kind != RequestFailover
+	if a := okAnswer(o); a != nil || o == nil || planned {
 		return a
 	}
 	a := o.Answer
@@ -125,7 +127,8 @@ func (d failoverPlanner) sealAnswer(o *OrderView) *Answer {
 // long transaction and its no-ops are removed.
 func (d failoverPlanner) finishing(f []sealed, required requirement) (sealed, bool) {
 	return find(f, func(x sealed) bool {
-		return x.a.Provisional && d.fresh(d.v.Node(x.m.ID)) && required.metBy(x.a.Position()) && (d.target() == "" || d.target() == x.m.ID)
+		wanted := d.target() == "" || d.target() == x.m.ID
+		return x.a.Provisional && d.fresh(d.v.Node(x.m.ID)) && required.metBy(x.a.Position()) && wanted
 	})
 }
 

@@ -46,10 +46,13 @@ func (d failoverPlanner) closeEpoch() {
 	if d.s.cutsOver() && d.lossAllowed() { // the only member that had the external source's last transaction may be gone
 		lossy = !slices.ContainsFunc(f, func(x sealed) bool { return x.a.Position().Contains(d.s.Floor) })
 	}
-	if closed && !d.s.cutsOver() && d.lossAllowed() { // the members with the last transactions may lack other rows, or be unable to apply their relay logs
-		lossy = d.deadEnd(f) || d.whyUnfit(f) != "" && !slices.ContainsFunc(d.candidates(f, d.required(f), false), func(c sealed) bool {
-			return !d.beingReplaced(c) && (d.target() == "" || c.m.ID == d.target() || d.grade(d.target(), UsePromote) < unfit)
-		})
+	// The members with the last transactions may lack other rows, or be unable to apply their relay logs.
+	if closed && !d.s.cutsOver() && d.lossAllowed() {
+		acceptable := func(c sealed) bool {
+			onlyTargetWillDo := d.target() != "" && d.grade(d.target(), UsePromote) >= unfit
+			return !d.beingReplaced(c) && (c.m.ID == d.target() || !onlyTargetWillDo)
+		}
+		lossy = d.deadEnd(f) || (d.whyUnfit(f) != "" && !slices.ContainsFunc(d.candidates(f, d.required(f), false), acceptable))
 	}
 	if declined {
 		return
@@ -128,7 +131,10 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 			continue // the member is being rebuilt, so its data are incomplete
 		}
 		acker := d.s.IsAcker(m.ID)
-		if m.ID == d.s.Primary && d.skipDeadPrimary() || d.s.cutsOver() && d.isChained(m.ID) {
+		if m.ID == d.s.Primary && d.skipDeadPrimary() {
+			continue
+		}
+		if d.s.cutsOver() && d.isChained(m.ID) {
 			continue
 		}
 		ask := Order{To: m.ID, Op: OpSeal, Former: !acker, Discard: d.mayRemoveNoOps(m.ID)}
@@ -165,7 +171,9 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 			failed := o != nil && !o.InFlight // the order has failed or timed out, so stop waiting for this member
 			// A newly elected coordinator cannot know which nodes are dead: after a power failure the others
 			// may start a moment later.
-			if starting := n.Report == nil && n.Age <= d.s.Policy.DeadAfter; starting || !failed && d.fresh(n) {
+			starting := n.Report == nil && n.Age <= d.s.Policy.DeadAfter
+			mayStillAnswer := !failed && d.fresh(n)
+			if starting || mayStillAnswer {
 				waitFor = append(waitFor, m.ID)
 			}
 		case d.lostData(m, a):
@@ -187,7 +195,12 @@ const readDeadPrimaryAfter = 300 * time.Millisecond
 // acknowledged transaction.
 func (d failoverPlanner) skipDeadPrimary() bool {
 	p := d.v.Node(d.s.Primary)
-	return d.fresh(p) && p.Report.Mysqld == MysqldDown && d.closable() && !d.committedUnacked() && d.v.PhaseAge < readDeadPrimaryAfter && p.lastOrder(OpSeal).inPhase(d.s) == nil
+	dead := d.fresh(p) && p.Report.Mysqld == MysqldDown
+	if !dead || !d.closable() || d.committedUnacked() {
+		return false
+	}
+	alreadyAsked := p.lastOrder(OpSeal).inPhase(d.s) != nil
+	return d.v.PhaseAge < readDeadPrimaryAfter && !alreadyAsked
 }
 
 // closed reports whether enough members have stopped acknowledging that the old primary can complete no more
@@ -243,7 +256,13 @@ func (d failoverPlanner) waitForSeals(f, cands []sealed, required requirement, w
 	if len(d.s.Zones()) > 1 && slices.ContainsFunc(waitFor, func(id NodeID) bool { return id != d.s.Primary }) {
 		limit = sealGraceZones
 	}
-	if t := d.target(); len(cands) == 0 || required.stuck(cands[0].a) || t != "" && slices.Contains(waitFor, t) || len(d.initialAckers(cands[0], cands[0].reachable(), f)) < d.s.KPolicy() || d.zoneLimitNeeds(cands[0], f, waitFor) {
+	awaitsTarget := d.target() != "" && slices.Contains(waitFor, d.target())
+	switch {
+	case len(cands) == 0,
+		required.stuck(cands[0].a),
+		awaitsTarget,
+		len(d.initialAckers(cands[0], cands[0].reachable(), f)) < d.s.KPolicy(),
+		d.zoneLimitNeeds(cands[0], f, waitFor):
 		limit = sealGraceLong
 	}
 	// Starting the old primary takes seconds and commits its unacknowledged transactions. If a late replica is promoted
@@ -306,7 +325,8 @@ func (d failoverPlanner) sealsDamaged(id NodeID) bool {
 // in which case its own shutdown may have returned OK for all waiting commits.
 func (d failoverPlanner) committedUnacked() bool {
 	r := d.v.Node(d.s.Primary).Report
-	if DecodeCause(d.s.Cause, d.s.Why) == CauseAnswered || r != nil && r.Token.Epoch == d.s.Epoch && (reportsUnacked(r) || d.s.outsiderAcknowledges(r)) {
+	reported := r != nil && r.Token.Epoch == d.s.Epoch && (reportsUnacked(r) || d.s.outsiderAcknowledges(r))
+	if reported || DecodeCause(d.s.Cause, d.s.Why) == CauseAnswered {
 		return true
 	}
 	foundItAsync := func(a Acker) bool {
@@ -336,7 +356,10 @@ func (d failoverPlanner) startToSeal(f []sealed, closed bool) bool {
 	another := func(required requirement, lossy bool) bool {
 		return slices.ContainsFunc(d.candidates(f, required, lossy), func(c sealed) bool { return c.m.ID != d.s.Primary })
 	}
-	if closed && another(d.required(f), false) || d.lossAllowed() && another(requirement{gtid.Set{}}, true) {
+	if closed && another(d.required(f), false) {
+		return false
+	}
+	if d.lossAllowed() && another(requirement{gtid.Set{}}, true) {
 		return false
 	}
 	ask := o.Order

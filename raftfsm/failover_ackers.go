@@ -29,7 +29,8 @@ func (d failoverPlanner) promote(c sealed, executed gtid.Set, uuid string, f []s
 			ackers = append(ackers, a)
 		}
 	}
-	unverified := lossy && d.s.At(levelBreaks) && c.m.ID != d.s.Primary && (d.reportsMissingRows(c.m.ID) || d.hidesErrant(c))
+	lossyMove := lossy && c.m.ID != d.s.Primary
+	unverified := lossyMove && d.s.At(levelBreaks) && (d.reportsMissingRows(c.m.ID) || d.hidesErrant(c))
 	d.commit(Command{Kind: CmdPromote, Epoch: d.s.Epoch + 1, Primary: c.m.ID, PrimaryUUID: uuid,
 		Ackers: ackers, K: k, Floor: executed, Lossy: lossy || d.recoveredWithLoss(), Unverified: unverified})
 }
@@ -69,7 +70,9 @@ func (d failoverPlanner) initialAckers(c sealed, executed gtid.Set, f []sealed) 
 		if d.unreliableAcks(x.m.ID) || d.s.Outdated(c.m.ID) {
 			continue
 		}
-		if x.m.ID != c.m.ID && !x.m.Follower && !x.m.Maintained() && x.a.Running && x.a.ServerUUID != "" && x.a.ApplierError == "" && executed.Contains(p) && !p.IsEmpty() {
+		allowed := x.m.ID != c.m.ID && !x.m.Follower && !x.m.Maintained()
+		works := x.a.Running && x.a.ServerUUID != "" && x.a.ApplierError == ""
+		if allowed && works && executed.Contains(p) && !p.IsEmpty() {
 			out = append(out, Acker{Node: x.m.ID, ServerUUID: x.a.ServerUUID})
 		}
 	}
@@ -111,7 +114,9 @@ func (d failoverPlanner) unsealedAckers(candidate NodeID, f []sealed) []Acker {
 		if r := d.v.Node(m.ID).Report; r != nil && r.ServerUUID != "" {
 			uuid = r.ServerUUID
 		}
-		if m.ID != candidate && (m.ID != d.s.Primary || !d.s.wasSettled()) && uuid != "" && !d.s.Rebuilding(m.ID) && !slices.Contains(ids(f), m.ID) {
+		tookWrites := m.ID == d.s.Primary && d.s.wasSettled()
+		answered := slices.Contains(ids(f), m.ID)
+		if m.ID != candidate && !tookWrites && !answered && uuid != "" && !d.s.Rebuilding(m.ID) {
 			out = append(out, Acker{Node: m.ID, ServerUUID: uuid})
 		}
 	}

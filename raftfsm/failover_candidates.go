@@ -60,7 +60,9 @@ func (d failoverPlanner) promoteFirstReady() {
 	late := d.slow(cands[0], required)
 	for _, c := range cands[1:] {
 		// A candidate with a drawback is not considered while a better one will soon be ready.
-		if !late && (d.beingReplaced(c) || d.diskUnhealthy(c) || d.secondChoice(c, required) || d.zoneRank(c, required) > d.zoneRank(cands[0], required)) {
+		worseZone := d.zoneRank(c, required) > d.zoneRank(cands[0], required)
+		hasDrawback := d.beingReplaced(c) || d.diskUnhealthy(c) || d.secondChoice(c, required) || worseZone
+		if hasDrawback && !late {
 			continue
 		}
 		if d.prepared(c, required) {
@@ -107,7 +109,8 @@ func (d failoverPlanner) sealedSoFar() []sealed {
 // secondChoice reports whether other candidates should be preferred to c, because c has a defect, is entering
 // maintenance, or is a delayed replica that has not applied the required transactions yet.
 func (d failoverPlanner) secondChoice(c sealed, required requirement) bool {
-	return d.grade(c.m.ID, UsePromote) != fit || c.m.Maintained() || delayed(d.v.Node(c.m.ID).Report) && !required.metBy(c.a.Executed)
+	heldBack := delayed(d.v.Node(c.m.ID).Report) && !required.metBy(c.a.Executed)
+	return d.grade(c.m.ID, UsePromote) != fit || c.m.Maintained() || heldBack
 }
 
 // candidates returns the members that may be promoted, best first. If data loss was accepted, the best is the
@@ -117,12 +120,14 @@ func (d failoverPlanner) candidates(f []sealed, required requirement, lossy bool
 	var out, newer, errant, incomplete []sealed
 	first := d.s.Primary == "" && !d.s.cutsOver()
 	for _, x := range f {
-		if x.m.Witness || x.a.Provisional || first && x.m.ID != d.s.Founder {
+		yieldsToFounder := first && x.m.ID != d.s.Founder // the cluster's first member is always its first primary
+		if x.m.Witness || x.a.Provisional || yieldsToFounder {
 			continue
 		}
 		x.logSource = d.logSourceFor(x, f, lossy)
+		barred := x.m.NoPromote || x.m.Leaving || d.s.HandsOff(x.m.ID)
 		switch {
-		case (x.m.NoPromote || x.m.Leaving || d.s.HandsOff(x.m.ID)) && x.m.ID != d.s.Primary && !first: // the cluster's first member is always its first primary
+		case barred && x.m.ID != d.s.Primary && !first:
 		case !required.metBy(x.reachable()):
 		case !first && d.grade(x.m.ID, UsePromote) == unfit, wouldReuseGTIDs(x, f):
 			incomplete = append(incomplete, x)
@@ -136,7 +141,8 @@ func (d failoverPlanner) candidates(f []sealed, required requirement, lossy bool
 	}
 	// Accepting some data loss does not mean losing everything: a member with errant transactions is better
 	// than an empty one.
-	if holdsRows := func(x sealed) bool { return !x.reachable().IsEmpty() }; lossy && d.target() == "" && !slices.ContainsFunc(out, holdsRows) {
+	holdsRows := func(x sealed) bool { return !x.reachable().IsEmpty() }
+	if lossy && d.target() == "" && !slices.ContainsFunc(out, holdsRows) {
 		out = append(out, errant...)
 	}
 	// Promote a member with a newer MySQL than the others only if no other member qualifies and the primary does
@@ -145,8 +151,9 @@ func (d failoverPlanner) candidates(f []sealed, required requirement, lossy bool
 		out = newer
 	}
 	if lossy {
+		usable := func(x sealed) bool { return holdsRows(x) && d.grade(x.m.ID, UsePromote) < unfit }
 		for _, x := range incomplete {
-			if x.m.ID == d.target() || !slices.ContainsFunc(out, func(o sealed) bool { return !o.reachable().IsEmpty() && d.grade(o.m.ID, UsePromote) < unfit }) {
+			if x.m.ID == d.target() || !slices.ContainsFunc(out, usable) {
 				out = append(out, x)
 			}
 		}
@@ -214,7 +221,8 @@ func (d failoverPlanner) agentDiskFull(x sealed) bool {
 // tried.
 func (d failoverPlanner) promotionFailed(x sealed) bool {
 	o := d.v.Node(x.m.ID).lastOrder(OpPromote)
-	return o != nil && o.Order.Token.Epoch == d.s.Epoch && (o.Failed >= maxPromoteFailures || missedAwait(o))
+	inThisEpoch := o != nil && o.Order.Token.Epoch == d.s.Epoch
+	return inThisEpoch && (o.Failed >= maxPromoteFailures || missedAwait(o))
 }
 
 func (d failoverPlanner) keepsRole(x sealed) bool {
@@ -244,12 +252,18 @@ func (d failoverPlanner) rowChanges(x sealed) gtid.Set {
 // Only an operator who names the successor may abandon those data. A member whose mysqld is down counts as empty.
 func (d failoverPlanner) skipEmptyMembers() {
 	p := d.v.Node(d.s.Primary).Report
-	if d.s.Primary == "" || !d.s.Floor.IsEmpty() || p != nil && (p.noData() || p.ClusterOnDisk != "" && logsAreComplete(p)) {
+	if d.s.Primary == "" || !d.s.Floor.IsEmpty() {
+		return
+	}
+	allInLogs := p != nil && p.ClusterOnDisk != "" && logsAreComplete(p)
+	if allInLogs || (p != nil && p.noData()) {
 		return
 	}
 	d.s.Members = slices.Clone(d.s.Members)
 	for i, m := range d.s.Members {
-		if r := d.v.Node(m.ID).Report; m.ID != d.target() && (r == nil || r.noData() || r.Mysqld != MysqldRunning) {
+		r := d.v.Node(m.ID).Report
+		empty := r == nil || r.noData() || r.Mysqld != MysqldRunning
+		if empty && m.ID != d.target() {
 			d.s.Members[i].NoPromote = true
 		}
 	}

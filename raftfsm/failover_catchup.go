@@ -139,7 +139,8 @@ func (d failoverPlanner) logSourceFor(x sealed, f []sealed, lossy bool) *sealed 
 		return nil
 	}
 	o := n.lastOrder(OpPrepare).inPhase(d.s)
-	if lossy && (o.fetches() && o.Failed > 0 || o.preparedWithoutFetch()) {
+	fetchFailed := o.fetches() && o.Failed > 0
+	if lossy && (fetchFailed || o.preparedWithoutFetch()) {
 		return nil
 	}
 	var from *sealed
@@ -180,7 +181,8 @@ func (d failoverPlanner) canRelay(w, x sealed, f []sealed) bool {
 		return false
 	}
 	// If a switchover's target is behind and the old primary still runs, the old primary keeps its role instead.
-	if r := d.s.Request; r != nil && r.Kind == RequestSwitchover && slices.ContainsFunc(f, func(p sealed) bool { return p.m.ID == d.s.Primary && p.a.Running }) {
+	runningPrimary := func(p sealed) bool { return p.m.ID == d.s.Primary && p.a.Running }
+	if r := d.s.Request; r != nil && r.Kind == RequestSwitchover && slices.ContainsFunc(f, runningPrimary) {
 		return false
 	}
 	if !w.m.NoPromote && !w.m.Leaving || d.relayDefect(w.m.ID) != "" {

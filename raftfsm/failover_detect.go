@@ -108,7 +108,9 @@ func (d *facts) primarySilence() (shortest time.Duration, heard bool) {
 		if !d.fresh(n) {
 			continue
 		}
-		if r := n.Report.Replica; r != nil && r.IORunning && r.SourceUUID == d.s.PrimaryUUID && (!heard || r.Silence < shortest) {
+		r := n.Report.Replica
+		connected := r != nil && r.IORunning && r.SourceUUID == d.s.PrimaryUUID
+		if connected && (!heard || r.Silence < shortest) {
 			shortest, heard = r.Silence, true
 		}
 	}

@@ -109,7 +109,10 @@ func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
 // others do not take part. pending is true while the outcome is still open.
 func (d failoverPlanner) expectedSeals() (f []sealed, failures []string, pending bool) {
 	closing := d.s.Phase == PhaseRevoke
-	if d.s.Primary == "" || d.s.External != nil || !closing && (d.s.Phase != PhaseSettled || d.ackersHearPrimary(d.s.Policy.DeadAfter)) {
+	if d.s.Primary == "" || d.s.External != nil {
+		return nil, nil, true
+	}
+	if !closing && (d.s.Phase != PhaseSettled || d.ackersHearPrimary(d.s.Policy.DeadAfter)) {
 		return nil, nil, true
 	}
 	for _, m := range d.s.LogMembers() {
@@ -161,7 +164,8 @@ func isStarting(r *Report) bool { return r.Mysqld == MysqldStarting && r.MysqldE
 // fullyClosed is like closed, but also requires the old primary's final position if the ackers may lack commits
 // that were confirmed to clients.
 func (d failoverPlanner) fullyClosed(f []sealed) bool {
-	return d.closed(f) && (!d.committedUnacked() || d.s.Final != nil || slices.Contains(ids(f), d.s.Primary))
+	primaryIsKnown := d.s.Final != nil || slices.Contains(ids(f), d.s.Primary)
+	return d.closed(f) && (!d.committedUnacked() || primaryIsKnown)
 }
 
 // deadEnd reports whether no sealed member can be promoted without losing acknowledged transactions.
@@ -262,7 +266,8 @@ func IncompleteSuccessor(s *State, v *View, wanted NodeID) string {
 // FailingOrder describes an order that keeps failing on a node. It is empty if there is none.
 func FailingOrder(s *State, v *View, id NodeID) string {
 	for _, o := range v.Node(id).Orders {
-		if o.Order.Token.Epoch == s.Epoch && o.Failed > persistentFailures && (o.InFlight || o.Age <= 2*retryMax) {
+		stillRetried := o.InFlight || o.Age <= 2*retryMax
+		if o.Order.Token.Epoch == s.Epoch && o.Failed > persistentFailures && stillRetried {
 			return fmt.Sprintf("the order %q has failed %d times%s", o.Order.Op, o.Failed, lastError(&o))
 		}
 	}
@@ -294,8 +299,10 @@ func TimeToPromote(s *State, v *View, id NodeID) (time.Duration, Refusal) {
 	case c != nil && c.SQLError != "":
 		return refuse(coded.CodeBehind, "cannot apply")
 	case d.running(p) && s.Phase != PhaseRevoke:
-		switch unreceived := p.Report.Executed.Beyond(n.Report.Position()).Count(); {
-		case c == nil || !c.IORunning || c.SourceUUID != s.PrimaryUUID || unreceived > 0 && c.Silence > StalledAfter:
+		unreceived := p.Report.Executed.Beyond(n.Report.Position()).Count()
+		connected := c != nil && c.IORunning && c.SourceUUID == s.PrimaryUUID
+		switch {
+		case !connected, unreceived > 0 && c.Silence > StalledAfter:
 			return refuse(coded.CodeNotFollowing, "does not receive")
 		case unfit.Code != "":
 			return refuse(unfit.Code, "does not apply")

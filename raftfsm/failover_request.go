@@ -21,7 +21,8 @@ func PlanFailover(s *State, v *View, to NodeID, allowLoss bool) (Request, Refusa
 		return Request{}, Refusal{Code: coded.CodeIsPrimary, Text: s.Name(to) + " is the primary that the failover would replace"}
 	case s.Rebuilding(to):
 		return Request{}, Refusal{Code: coded.CodeRebuilding, Text: m.Name + " is being rebuilt"}
-	case s.Phase == PhasePromote && (!allowLoss || d.fresh(v.Node(s.Primary)) && v.PhaseAge < restartTimeout):
+	case s.Phase == PhasePromote && !allowLoss,
+		s.Phase == PhasePromote && d.fresh(v.Node(s.Primary)) && v.PhaseAge < restartTimeout:
 		return Request{}, Refusal{Code: coded.CodeNotSettled, Text: s.Name(s.Primary) + " is still being promoted"}
 	case s.Request != nil && !(allowLoss && s.Phase == PhaseRevoke):
 		return Request{}, Refusal{Code: coded.CodeInProgress, Text: "a " + string(s.Request.Kind) + " is under way"}

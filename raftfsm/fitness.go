@@ -306,7 +306,8 @@ func (d *judge) fitToOverwrite(m Member) Refusal {
 			return Refusal{}
 		}
 	}
-	if HasProblem(r, coded.CodeFilter) || d.s.Outdated(m.ID) || r.Mysqld != MysqldRunning || d.fitness(m.ID, UsePromote).Code == coded.CodeNotFollowing {
+	incomplete := HasProblem(r, coded.CodeFilter) || d.s.Outdated(m.ID)
+	if incomplete || r.Mysqld != MysqldRunning || d.fitness(m.ID, UsePromote).Code == coded.CodeNotFollowing {
 		return Refusal{} // the member's data could not replace the primary's anyway
 	}
 	return m.refusal(coded.CodeNeeded, "has the only good copy apart from the primary's: its data cannot be deleted until another replica is healthy")
@@ -354,7 +355,8 @@ func (d *judge) olderMember(id NodeID, others []NodeID) NodeID {
 	}
 	for _, o := range others {
 		r := d.v.Node(o).Report
-		if o != id && o != d.s.Primary && mine != nil && r != nil && r.Version != "" && CompareVersions(mine.Version, r.Version) > 0 {
+		versionsKnown := mine != nil && r != nil && r.Version != ""
+		if o != id && o != d.s.Primary && versionsKnown && CompareVersions(mine.Version, r.Version) > 0 {
 			return o
 		}
 	}

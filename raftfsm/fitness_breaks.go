@@ -82,7 +82,9 @@ func (s *State) Outdated(id NodeID) bool {
 // isListedAs reports whether an entry of Break.Outdated refers to this member. A data member matches by node ID
 // or by server_uuid, because either can change while its data stay outdated. A witness matches only by server_uuid.
 func (m Member) isListedAs(o Acker) bool {
-	return o.ServerUUID != "" && o.ServerUUID == m.ServerUUID || o.Node == m.ID && !m.Witness
+	sameServer := o.ServerUUID != "" && o.ServerUUID == m.ServerUUID
+	sameNode := o.Node == m.ID && !m.Witness
+	return sameServer || sameNode
 }
 
 // setBreak records a GTID reset or an import on the primary, or the end of that import. A reset makes the
@@ -106,7 +108,8 @@ func (s mutation) setBreak(index uint64, c Command) string {
 	}
 	for _, m := range s.LogMembers() {
 		// A witness stores only the binary log, so an import does not affect it. A GTID reset does.
-		if m.ID != s.Primary && (!m.Witness || b.Code == coded.CodeGTIDReset || s.Outdated(m.ID)) {
+		affected := !m.Witness || b.Code == coded.CodeGTIDReset || s.Outdated(m.ID)
+		if m.ID != s.Primary && affected {
 			b.Outdated = append(b.Outdated, Acker{Node: m.ID, ServerUUID: m.ServerUUID})
 		}
 	}
@@ -158,7 +161,9 @@ func (d *judge) integrity() *Integrity {
 
 // unrecordedBreak returns a GTID reset or import that the primary reports and the state has not recorded yet.
 func (d *judge) unrecordedBreak() *Break {
-	if i := d.integrity(); i != nil && i.Break != nil && (d.s.Break == nil || d.s.Break.ID != i.Break.ID) {
+	i := d.integrity()
+	reported := i != nil && i.Break != nil
+	if reported && (d.s.Break == nil || d.s.Break.ID != i.Break.ID) {
 		return i.Break
 	}
 	return nil

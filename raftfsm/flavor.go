@@ -107,7 +107,8 @@ func (s *State) CheckFlavor(m Member, f Flavor) Refusal {
 // otherFlavor reports whether a member runs, or has installed, a server of another flavor than the cluster's.
 func (d *facts) otherFlavor(id NodeID) bool {
 	r := d.v.Node(id).Report
-	return HasProblem(r, coded.CodeOtherFlavor) || r != nil && r.Version != "" && r.Flavor.Product != d.s.Flavor.Product
+	runsOther := r != nil && r.Version != "" && r.Flavor.Product != d.s.Flavor.Product
+	return runsOther || HasProblem(r, coded.CodeOtherFlavor)
 }
 
 func (s *State) checkWitness(f Flavor, m Member) Refusal {

@@ -97,7 +97,10 @@ func (s mutation) rollBack(c Command) {
 func (d *decider) recordRollback() bool {
 	for i := range d.v.Nodes {
 		r := d.v.Nodes[i].Report
-		if r == nil || r.Backups == nil || d.s.Phase != PhaseSettled || !d.s.At(LevelBackups) || r.Backups.Diverged != d.s.Line().Current().ID {
+		if r == nil || r.Backups == nil || d.s.Phase != PhaseSettled || !d.s.At(LevelBackups) {
+			continue
+		}
+		if r.Backups.Diverged != d.s.Line().Current().ID {
 			continue
 		}
 		if m := r.Backups.Stored; m == nil || !d.s.Continues(*m) {

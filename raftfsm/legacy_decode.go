@@ -133,12 +133,14 @@ func DecodeDoing(doing string) (recipient string, percent *int64) {
 
 // DecodedStartError returns why mysqld does not start. It is nil if mysqld runs or has only exited.
 func (r *Report) DecodedStartError() *StartError {
-	if r.StartError != nil || r.Level >= levelTyped || r.Mysqld != MysqldDown && r.Mysqld != MysqldStarting {
+	notRunning := r.Mysqld == MysqldDown || r.Mysqld == MysqldStarting
+	if r.StartError != nil || r.Level >= levelTyped || !notRunning {
 		return r.StartError
 	}
 	text := r.MysqldErr
 	failed := strings.HasPrefix(text, textStart) || strings.HasPrefix(text, "initialise ") // as older agents spell it
-	if !failed && (r.Mysqld == MysqldDown || text == "" || text == MysqldExitedText) {
+	onlyExited := r.Mysqld == MysqldDown || text == "" || text == MysqldExitedText
+	if !failed && onlyExited {
 		return nil
 	}
 	e := &StartError{Text: ShortStartError(text)}

@@ -360,10 +360,15 @@ func (s mutation) checkStep(ackers []Acker, k int) string {
 	for _, a := range ackers {
 		lost = slices.DeleteFunc(lost, func(o Acker) bool { return o == a })
 	}
-	switch i := s.Intent; {
-	case k > s.K && (i == nil || i.Kind != IntentRaise || k != i.K || len(lost) > 0 || len(ackers) != len(s.Ackers)):
+	i := s.Intent
+	sameAckers := len(lost) == 0 && len(ackers) == len(s.Ackers)
+	oneAckerLess := len(lost) == 1 && len(ackers) == len(s.Ackers)-1
+	raiseAnnounced := i != nil && i.Kind == IntentRaise && i.K == k && sameAckers
+	removalAnnounced := i != nil && i.Kind == IntentRemove && oneAckerLess && i.Node == lost[0].Node && k == s.K
+	switch {
+	case k > s.K && !raiseAnnounced:
 		return "an increase of the required acknowledgements must first be announced in the Raft log"
-	case len(lost) > 0 && (i == nil || i.Kind != IntentRemove || len(lost) > 1 || lost[0].Node != i.Node || len(ackers) != len(s.Ackers)-1 || k != s.K):
+	case len(lost) > 0 && !removalAnnounced:
 		return "the removal of an acker must first be announced in the Raft log"
 	}
 	return ""
@@ -386,7 +391,7 @@ func (s mutation) checkAcks(primary NodeID, ackers []Acker, k int) string {
 		switch {
 		case slices.ContainsFunc(ackers[:i], func(o Acker) bool { return o.Node == a.Node }):
 			return "acker " + m.Name + " is named twice"
-		case !ok || m.Witness && !m.KeepsLog && !was:
+		case !ok, m.Witness && !m.KeepsLog && !was:
 			return "acker " + string(a.Node) + " does not receive the binary log"
 		case a.Node == primary:
 			return "the primary cannot acknowledge its own commits"

@@ -78,7 +78,8 @@ func (d membershipPlanner) recordCheckpoints() bool {
 // committed returns the transactions that a member has executed, except commits that may still be waiting for an
 // acknowledgement. A failover or a power failure can take those back, so they belong in no checkpoint.
 func (d *facts) committed(n *NodeView) gtid.Set {
-	if !d.s.Flavor.EarlyGTIDs || n.ID != d.s.Primary || !n.Report.SourceOn && d.s.K == 0 {
+	asynchronous := !n.Report.SourceOn && d.s.K == 0
+	if !d.s.Flavor.EarlyGTIDs || n.ID != d.s.Primary || asynchronous {
 		return n.Report.Executed
 	}
 	received := d.s.Floor

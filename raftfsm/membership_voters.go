@@ -67,8 +67,9 @@ func DecideVoters(s State, v View, servers []RaftServer, lastIndex uint64) (Vote
 	if want%2 == 0 {
 		want--
 	}
+	replacesDead := len(dead) > 0 && len(voters)%2 == 1
 	switch {
-	case len(ready) > 0 && (len(voters) < want || len(dead) > 0 && len(voters)%2 == 1):
+	case len(ready) > 0 && (len(voters) < want || replacesDead):
 		return VoterChange{VoterPromote, ready[0]}, true
 	case len(dead) > 0 && len(voters)%2 == 0 && len(voters) > 3:
 		return VoterChange{VoterDemote, dead[0]}, true
@@ -89,7 +90,8 @@ const levelOneOfTwo = 4
 // With two votes, the loss of either host would stop writes. The primary gets the vote, so that the other host can
 // fail or be removed.
 func voterOfTwo(s *State, v *View) NodeID {
-	if len(s.Members) != 2 || !s.At(levelOneOfTwo) || slices.ContainsFunc(s.Members, func(m Member) bool { return !v.Node(m.ID).Live(s) }) {
+	silent := func(m Member) bool { return !v.Node(m.ID).Live(s) }
+	if len(s.Members) != 2 || !s.At(levelOneOfTwo) || slices.ContainsFunc(s.Members, silent) {
 		return ""
 	}
 	if now := s.WithReceiverAsPrimary(); now.Phase == PhaseSettled && now.Request == nil {

@@ -48,10 +48,14 @@ func (obs *Observations) IdleInterval(s *State, id NodeID) time.Duration {
 
 // ChangedSince reports whether a report differs from the last one, or describes a condition that changes with time.
 func (r *Report) ChangedSince(last *Report) bool {
-	if r.HungFor > 0 || r.Slowdown > 0 || r.Stale || r.Waiting > 0 || r.Rebuild.inProgress() || slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.For > 0 }) {
+	strained := r.HungFor > 0 || r.Slowdown > 0 || r.Stale || r.Waiting > 0
+	timedProblem := slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.For > 0 })
+	if strained || timedProblem || r.Rebuild.inProgress() {
 		return true
 	}
-	if c := r.Replica; c != nil && (!c.IORunning || !c.SQLRunning || c.Silence > maxSourceSilence || !r.Executed.Contains(r.Received)) {
+	c := r.Replica
+	replicates := c != nil && c.IORunning && c.SQLRunning && c.Silence <= maxSourceSilence
+	if c != nil && (!replicates || !r.Executed.Contains(r.Received)) {
 		return true
 	}
 	now, then := r.stableFields(), last.stableFields()
@@ -81,7 +85,8 @@ func (d *decider) requestReports() {
 	ackerMissing := slices.ContainsFunc(d.s.Ackers, func(a Acker) bool {
 		n := d.v.Node(a.Node)
 		r := n.Report
-		return n.Age > minLostAfter || n.Detached > 0 || r != nil && (r.Mysqld != MysqldRunning || r.Replica == nil || !r.Replica.IORunning)
+		notReceiving := r != nil && (r.Mysqld != MysqldRunning || r.Replica == nil || !r.Replica.IORunning)
+		return n.Age > minLostAfter || n.Detached > 0 || notReceiving
 	})
 	// A busy primary reports often, but its list of attached replicas may be a second old unless it is asked.
 	justDetached := d.s.Phase != PhaseRevoke && d.fresh(p) && slices.ContainsFunc(d.s.Ackers, func(a Acker) bool {
@@ -95,7 +100,9 @@ func (d *decider) requestReports() {
 		n := d.v.Node(m.ID)
 		unknown := n.Report == nil && d.v.Leading < d.s.Policy.DeadAfter
 		idle := n.ReportAge > maxHeartbeatGap && n.ReportAge < d.s.Policy.Lease
-		if unknown || idle && silent || m.ID == d.s.Primary && (idle && ackerMissing || justDetached && n.ReportAge >= minAskInterval) {
+		mayHaveLostAcker := (idle && ackerMissing) || (justDetached && n.ReportAge >= minAskInterval)
+		switch {
+		case unknown, idle && silent, m.ID == d.s.Primary && mayHaveLostAcker:
 			d.out.Ask = append(d.out.Ask, m.ID)
 		}
 	}

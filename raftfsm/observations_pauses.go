@@ -46,14 +46,16 @@ func (p *pauseTracker) longest(now time.Duration) time.Duration {
 func (obs *Observations) recordPauses(n *observedNode, before, r *Report) {
 	pause := max(n.paused, obs.clock-n.lastSeen())
 	n.paused = 0
-	if before == nil || before.Run != r.Run || obs.phaseSince > 0 && obs.clock-obs.phaseSince < pauseIgnorePeriod {
+	phaseJustChanged := obs.phaseSince > 0 && obs.clock-obs.phaseSince < pauseIgnorePeriod
+	if before == nil || before.Run != r.Run || phaseJustChanged {
 		return
 	}
 	if pause < obs.deadAfter {
 		n.pauses.record(obs.clock, pause)
 	}
 	was, is := before.Replica, r.Replica
-	if was == nil || is == nil || !was.IORunning || !is.IORunning || was.SourceUUID != is.SourceUUID || was.Silence >= obs.deadAfter {
+	stayedConnected := was != nil && is != nil && was.IORunning && is.IORunning && was.SourceUUID == is.SourceUUID
+	if !stayedConnected || was.Silence >= obs.deadAfter {
 		return
 	}
 	if is.Silence < was.Silence { // the silence has ended

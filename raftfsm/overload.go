@@ -66,7 +66,9 @@ func (v *View) paced(d time.Duration) time.Duration { return shrink(d, v.Slowdow
 func (d *facts) hungAfter(id NodeID) time.Duration {
 	factor := d.v.Slowdown
 	if n := len(d.s.History); n > 1 && id == d.s.Primary && d.s.Phase != PhaseRevoke {
-		if before := d.v.Node(d.s.History[n-2].Primary).Report; before != nil && (d.s.Phase == PhasePromote || d.v.PhaseAge < d.s.Policy.CoolDown) {
+		before := d.v.Node(d.s.History[n-2].Primary).Report
+		justPromoted := d.s.Phase == PhasePromote || d.v.PhaseAge < d.s.Policy.CoolDown
+		if before != nil && justPromoted {
 			factor = max(factor, min(before.Slowdown, MaxSlowdown))
 		}
 	}

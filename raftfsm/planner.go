@@ -106,10 +106,15 @@ func sameOrder(a, b Order) bool {
 		return *s
 	}
 	sameSource := a.Op == OpSeal || src(a.Source) == src(b.Source) // a seal only asks its source, which is no reason to repeat it
-	return a.To == b.To && a.Op == b.Op && a.K == b.K && sameSource && a.Ack == b.Ack &&
-		a.Discard == b.Discard && slices.Equal(a.Allowed, b.Allowed) && slices.Equal(a.Accounts, b.Accounts) && a.Everywhere == b.Everywhere && a.Here == b.Here && a.Again == b.Again &&
-		a.Account == b.Account && a.UUID == b.UUID && a.Former == b.Former && a.Lease == b.Lease && a.Copying == b.Copying && a.KeepOld == b.KeepOld && a.Unlogged == b.Unlogged &&
-		a.Damaged == b.Damaged && a.Gentle == b.Gentle && a.EndBlockers == b.EndBlockers && a.Await.Equal(b.Await) && a.Truncate == b.Truncate && a.Keep.Equal(b.Keep) && a.Skip.Equal(b.Skip)
+	sameRecipient := a.To == b.To && a.Op == b.Op
+	sameReplication := sameSource && a.K == b.K && a.Ack == b.Ack && a.UUID == b.UUID && slices.Equal(a.Allowed, b.Allowed)
+	sameAccounts := a.Account == b.Account && slices.Equal(a.Accounts, b.Accounts)
+	sameReach := a.Everywhere == b.Everywhere && a.Here == b.Here && a.Again == b.Again
+	sameSeal := a.Former == b.Former && a.Damaged == b.Damaged && a.Gentle == b.Gentle && a.EndBlockers == b.EndBlockers
+	sameRebuild := a.Lease == b.Lease && a.Copying == b.Copying && a.KeepOld == b.KeepOld && a.Unlogged == b.Unlogged
+	sameRemoval := a.Discard == b.Discard && a.Truncate == b.Truncate
+	sameOptions := sameReplication && sameAccounts && sameReach && sameSeal && sameRebuild && sameRemoval
+	return sameRecipient && sameOptions && a.Await.Equal(b.Await) && a.Keep.Equal(b.Keep) && a.Skip.Equal(b.Skip)
 }
 
 // okAnswer returns the answer to an order that succeeded, or nil.

@@ -44,7 +44,8 @@ func PlanRebuild(s *State, v *View, req RebuildRequest) (RebuildRequest, []Donor
 	engines := defaultEngines(s, v, req.Recipient)
 	req.Engine = engines[0]
 	plan, lines, refusal := planRebuild(s, v, req)
-	if refusal.Code != coded.CodeVersion && refusal.Code != coded.CodeNoEngine && refusal.Code != coded.CodeNoCandidate && refusal.Code != coded.CodeNotCloned {
+	otherEngineMayWork := []string{coded.CodeVersion, coded.CodeNoEngine, coded.CodeNoCandidate, coded.CodeNotCloned}
+	if !slices.Contains(otherEngineMayWork, refusal.Code) {
 		return plan, lines, refusal
 	}
 	for _, e := range engines[1:] {
@@ -282,7 +283,8 @@ func (d rebuildPlanner) endRebuildWithCode(recipient NodeID, why, code string) {
 // endIfOrderFailed ends a rebuild if the recipient's agent has failed to carry out the order op.
 func (d rebuildPlanner) endIfOrderFailed(lease Rebuild, n *NodeView, op Op) {
 	o := n.lastOrder(op)
-	if o != nil && o.Order.Lease == lease.Index && o.Order.Token.Epoch == d.s.Epoch && o.Answer != nil && o.Answer.Code == coded.CodeFailed {
+	ofThisRebuild := o != nil && o.Order.Lease == lease.Index && o.Order.Token.Epoch == d.s.Epoch
+	if ofThisRebuild && o.Answer != nil && o.Answer.Code == coded.CodeFailed {
 		d.endRebuild(lease.Recipient, o.Answer.Err)
 	}
 }

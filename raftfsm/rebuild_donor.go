@@ -53,9 +53,16 @@ func (d rebuildPlanner) donors(rec Member, req RebuildRequest) []donor {
 		out = append(out, c)
 	}
 	slices.SortFunc(out, func(a, b donor) int {
-		return cmp.Or(trueFirst(a.refusal.Code == "", b.refusal.Code == ""), trueFirst(!a.locked, !b.locked), trueFirst(last && a.m.ID != req.Failed, last && b.m.ID != req.Failed),
-			trueFirst(a.m.ID != d.s.Primary, b.m.ID != d.s.Primary), trueFirst(a.m.ID != req.Failed, b.m.ID != req.Failed), trueFirst(a.m.Zone == rec.Zone, b.m.Zone == rec.Zone),
-			cmp.Compare(a.lag/time.Second, b.lag/time.Second), strings.Compare(a.m.Name, b.m.Name))
+		return cmp.Or(
+			trueFirst(a.refusal.Code == "", b.refusal.Code == ""),
+			trueFirst(!a.locked, !b.locked),
+			trueFirst(last && a.m.ID != req.Failed, last && b.m.ID != req.Failed),
+			trueFirst(a.m.ID != d.s.Primary, b.m.ID != d.s.Primary),
+			trueFirst(a.m.ID != req.Failed, b.m.ID != req.Failed),
+			trueFirst(a.m.Zone == rec.Zone, b.m.Zone == rec.Zone),
+			cmp.Compare(a.lag/time.Second, b.lag/time.Second),
+			strings.Compare(a.m.Name, b.m.Name),
+		)
 	})
 	return out
 }

@@ -22,7 +22,10 @@ func (d *judge) replayable(p *Report) bool { return d.s.Break == nil && logsAreC
 // cloned later instead. Before the cluster's first commit it is not known whether the primary's binary logs hold
 // all data, so the result is then true for every empty member.
 func (d *judge) mustNotReplay(p, n *NodeView) bool {
-	return n.Report != nil && n.Report.noData() && (p.Report == nil || p.Report.ClusterOnDisk == "" || !d.replayable(p.Report))
+	if n.Report == nil || !n.Report.noData() {
+		return false
+	}
+	return p.Report == nil || p.Report.ClusterOnDisk == "" || !d.replayable(p.Report)
 }
 
 // noData reports whether the server has no user schemas and has never replicated from this cluster.

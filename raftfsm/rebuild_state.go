@@ -188,7 +188,8 @@ func (s mutation) endRebuild(c Command) string {
 			m.RepairRebuilds++
 		}
 	})
-	if failed > 0 && (failed < maxRebuildAttempts || isTransient(c.Code)) && r.Request != 0 {
+	retried := failed < maxRebuildAttempts || isTransient(c.Code)
+	if failed > 0 && retried && r.Request != 0 {
 		for i := range s.RebuildRequests {
 			if s.RebuildRequests[i].Recipient == c.Node {
 				s.RebuildRequests[i].Failed = r.Donor

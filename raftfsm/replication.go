@@ -142,7 +142,8 @@ func (d replicationPlanner) mustLeaveFirst(m Member) bool { return m.Follower &&
 // That begins with a seal, which a node refuses while its agent's log is lost.
 func (d replicationPlanner) withRefetch(o Order) Order {
 	p, r := d.v.Node(d.s.Primary).Report, d.v.Node(o.To).Report
-	if d.s.Flavor.DropsRelayLog && d.s.External == nil && p != nil && r != nil && r.Executed.Contains(p.Purged) && !HasProblem(r, coded.CodeLogLost) {
+	primaryHasTheRest := p != nil && r != nil && r.Executed.Contains(p.Purged)
+	if d.s.Flavor.DropsRelayLog && d.s.External == nil && primaryHasTheRest && !HasProblem(r, coded.CodeLogLost) {
 		o.Keep = d.s.Floor
 	}
 	return o
@@ -210,7 +211,8 @@ func (d replicationPlanner) repointAll() {
 		}
 		n := d.v.Node(m.ID)
 		a, acker := d.s.Acker(m.ID)
-		acker = acker && (n.Report == nil || n.Report.ServerUUID == a.ServerUUID || n.Report.Mysqld != MysqldRunning)
+		dataReplaced := n.Report != nil && n.Report.Mysqld == MysqldRunning && n.Report.ServerUUID != a.ServerUUID
+		acker = acker && !dataReplaced
 		switch {
 		case !d.fresh(n), !acker && d.clonedIdentity(m.ID) != "":
 		case (acker || d.waitsInVain()) && n.Report.Mysqld == MysqldDown:

@@ -32,7 +32,11 @@ func (n *NodeView) cannotExamine() bool {
 // removesNoOps reports whether the node's report may show an applier that its agent has stopped to remove no-ops.
 func (n *NodeView) removesNoOps() bool {
 	o := n.lastOrder(OpExamine)
-	return o != nil && o.Order.Discard && (o.InFlight || okAnswer(o) != nil && !n.reportedSince(o))
+	if o == nil || !o.Order.Discard {
+		return false
+	}
+	justAnswered := okAnswer(o) != nil && !n.reportedSince(o)
+	return o.InFlight || justAnswered
 }
 
 // examine orders a member to check whether the transactions that it wrote itself changed any rows. It reports
@@ -77,7 +81,9 @@ func (d replicationPlanner) injectEmptyTransactions(p *NodeView) {
 func (d replicationPlanner) sharesUUID(id NodeID) bool {
 	uuid := d.v.Node(id).Report.ServerUUID
 	for _, m := range d.s.DataMembers() {
-		if r := d.v.Node(m.ID).Report; m.ID != id && (m.ServerUUID == uuid || r != nil && r.ServerUUID == uuid) {
+		r := d.v.Node(m.ID).Report
+		reportsIt := r != nil && r.ServerUUID == uuid
+		if m.ID != id && (m.ServerUUID == uuid || reportsIt) {
 			return true
 		}
 	}

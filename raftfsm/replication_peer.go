@@ -54,7 +54,8 @@ func (d replicationPlanner) followsPeer(p, n *NodeView, m Member) bool {
 // lacks and the primary has purged.
 func (d replicationPlanner) canServe(p, n *NodeView, m, o Member) bool {
 	l := d.v.Node(o.ID)
-	if o.ID == m.ID || o.ID == d.s.Primary || d.s.Rebuilding(o.ID) || o.Leaving || !d.fresh(l) || d.s.Outdated(m.ID) || d.fitness(o.ID, UseArchive).Code != "" {
+	isPeer := o.ID != m.ID && o.ID != d.s.Primary && !d.s.Rebuilding(o.ID) && !o.Leaving
+	if !isPeer || !d.fresh(l) || d.s.Outdated(m.ID) || d.fitness(o.ID, UseArchive).Code != "" {
 		return false
 	}
 	r, c := l.Report, l.Report.Replica

@@ -63,17 +63,18 @@ func (s mutation) setRequest(index uint64, c Command) string {
 	}
 	r := *c.Request
 	m, ok := s.Member(r.Target)
+	isDataMember := ok && !m.Witness
+	settled := s.Phase == PhaseSettled && s.Intent == nil && s.Request == nil
 	switch {
 	case r.Kind != RequestSwitchover && r.Kind != RequestFailover:
 		return "unknown request " + string(r.Kind)
-	case r.Target == "" && r.Kind == RequestSwitchover, r.Target != "" && (!ok || m.Witness):
+	case r.Target == "" && r.Kind == RequestSwitchover, r.Target != "" && !isDataMember:
 		return "the target is not a data member"
 	case r.Target == s.Primary:
 		return "the target is the primary"
 	case s.Primary == "":
 		return "the cluster has no primary yet"
-	case r.Kind == RequestSwitchover && (s.Phase != PhaseSettled || s.Intent != nil || s.Request != nil),
-		s.Request != nil && !r.AllowLoss:
+	case r.Kind == RequestSwitchover && !settled, s.Request != nil && !r.AllowLoss:
 		return "another operation is in progress"
 	}
 	r.Index = index
@@ -90,7 +91,8 @@ func (s mutation) setRequest(index uint64, c Command) string {
 //
 // No decision has used the answers to the seal orders, and a new epoch would interrupt clients for nothing.
 func (s mutation) resume(index uint64, c Command) string {
-	if s.Phase != PhaseRevoke || c.Epoch != s.Epoch || s.Request == nil || s.Request.Kind != RequestSwitchover && s.Request.Kind != RequestHandBack {
+	planned := s.Request != nil && (s.Request.Kind == RequestSwitchover || s.Request.Kind == RequestHandBack)
+	if s.Phase != PhaseRevoke || c.Epoch != s.Epoch || !planned {
 		return "there is no switchover to abort"
 	}
 	s.Phase = PhaseSettled

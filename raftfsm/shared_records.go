@@ -40,7 +40,7 @@ func (s mutation) putRecord(index uint64, c Command) string {
 		return "another agent has changed the shared record " + p.Key
 	case was.Text == p.Text:
 		return "unchanged"
-	case p.Key == "" || len(p.Text) > MaxSharedRecord || !found && len(s.SharedRecords) == maxRecords:
+	case p.Key == "", len(p.Text) > MaxSharedRecord, !found && len(s.SharedRecords) == maxRecords:
 		return "the shared record has no key or is too long, or there are too many records"
 	}
 	p.Index = index

@@ -274,7 +274,8 @@ func (s *State) DataMembers() []Member {
 func (s *State) KPolicy() int {
 	n := 0
 	for _, m := range s.Members {
-		if m.HoldsLog() && !m.Leaving && (!m.Follower && !m.Maintained() || m.ID == s.Primary) {
+		mayAcknowledge := !m.Follower && !m.Maintained()
+		if m.HoldsLog() && !m.Leaving && (mayAcknowledge || m.ID == s.Primary) {
 			n++
 		}
 	}

@@ -96,7 +96,9 @@ func (d switchoverPlanner) chooseChain(target NodeID) []NodeID {
 			continue
 		}
 		movable := !d.s.Flavor.DropsRelayLog || d.keepsUp(a.Node) // such a server must apply its relay log before it changes its source
-		if a.Node != target && movable && d.checkTarget(a.Node).Code == "" && len(out) < d.s.KPolicy() && len(ackers)-len(out)-1 >= max(d.s.K, 1) {
+		needed := len(out) < d.s.KPolicy()
+		enoughStay := len(ackers)-len(out)-1 >= max(d.s.K, 1)
+		if a.Node != target && movable && d.checkTarget(a.Node).Code == "" && needed && enoughStay {
 			out = append(out, a.Node)
 		}
 	}
@@ -187,7 +189,9 @@ func (d switchoverPlanner) overloaded() NodeID {
 func (d switchoverPlanner) abortReason(p *NodeView) string {
 	r := d.s.Request
 	justElected := d.v.Leading <= d.s.Policy.DeadAfter // a new coordinator may lack reports
-	if refusal := d.checkTarget(r.Target); refusal.Code != "" && refusal.Code != coded.CodeBehind && !(refusal.Code == coded.CodeSilent && justElected) {
+	refusal := d.checkTarget(r.Target)
+	mayPass := refusal.Code == coded.CodeBehind || (refusal.Code == coded.CodeSilent && justElected)
+	if refusal.Code != "" && !mayPass {
 		return refusal.Text
 	}
 	for _, id := range r.Chain { // a member that has stopped reporting cannot be moved to the target

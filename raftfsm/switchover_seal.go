@@ -60,7 +60,8 @@ func (d switchoverPlanner) impliedSeal(m Member, last *Answer) *Answer {
 		return nil
 	}
 	c := n.Report.Replica
-	if c == nil || !c.IORunning || !c.SQLRunning || c.SQLError != "" || c.SourceUUID != d.s.PrimaryUUID || !last.Position().Contains(n.Report.Position()) {
+	replicates := c != nil && c.IORunning && c.SQLRunning && c.SQLError == "" && c.SourceUUID == d.s.PrimaryUUID
+	if !replicates || !last.Position().Contains(n.Report.Position()) {
 		return nil
 	}
 	a := &Answer{Op: OpSeal, OK: true, ServerUUID: n.Report.ServerUUID, Running: true, Executed: last.Position()}

@@ -72,7 +72,8 @@ func (n *NodeView) Live(s *State) bool { return n.Report != nil && n.Age <= s.Po
 
 // reportedSince reports whether the node's latest report shows mysqld as it was after an answered order.
 func (n *NodeView) reportedSince(o *OrderView) bool {
-	return n.Seen >= o.Seen && o.Age >= 2*retryStep && (n.Report == nil || !n.Report.Stale)
+	stale := n.Report != nil && n.Report.Stale
+	return n.Seen >= o.Seen && o.Age >= 2*retryStep && !stale
 }
 
 // OrderView is an order and its outcome.
@@ -108,7 +109,8 @@ func (n *NodeView) inFlight(o Op, epoch, index uint64) bool {
 	urgent := o == OpPromote || o == OpSetAcks || o == OpExclude || o == OpLockOut || o == OpRebuild || o == OpEndRebuild
 	for i := range n.Orders {
 		t := n.Orders[i].Order.Token
-		if n.Orders[i].InFlight && t.Epoch == epoch && (t.Index >= index || !urgent) && o != OpSeal {
+		blocks := t.Epoch == epoch && (t.Index >= index || !urgent)
+		if n.Orders[i].InFlight && blocks && o != OpSeal {
 			return true
 		}
 	}

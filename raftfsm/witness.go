@@ -33,8 +33,13 @@ func (m Member) HoldsLog() bool { return !m.Witness || m.KeepsLog }
 // commits too, although they are only on the primary's disk.
 func (d *facts) skipsWaitingCommits(p *NodeView, m Member) bool {
 	r := d.v.Node(m.ID).Report
-	return m.Witness && r != nil && d.s.Flavor.EarlyGTIDs && d.s.K > 0 && !d.s.Floor.Contains(r.Purged) &&
-		(p.Report == nil || !d.committed(p).Union(d.s.Checkpoint(p.ID)).Contains(r.Purged))
+	if !m.Witness || r == nil || !d.s.Flavor.EarlyGTIDs || d.s.K <= 0 {
+		return false
+	}
+	if d.s.Floor.Contains(r.Purged) {
+		return false
+	}
+	return p.Report == nil || !d.committed(p).Union(d.s.Checkpoint(p.ID)).Contains(r.Purged)
 }
 
 // coversNewLog reports whether n is the primary and has committed all that precedes a witness's log, which its checkpoint

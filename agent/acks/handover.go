@@ -62,6 +62,11 @@ func (s *Server) obstacle() error {
 	return s.failures.waiting()
 }
 
+// hearsSource reports whether mysqld is connected to its source, and has recently received something.
+func hearsSource(r *mysqlctl.ReplicaStatus) bool {
+	return r.IOState == "Yes" && r.HeartbeatAge >= 0 && r.HeartbeatAge < connectTimeout
+}
+
 // connectionFailure returns an error if the agent and mysqld cannot both be connected to the source.
 func (s *Server) connectionFailure(st *mysqlctl.Status) error {
 	from, connected := s.own.Receives()
@@ -72,7 +77,7 @@ func (s *Server) connectionFailure(st *mysqlctl.Status) error {
 		return agentlog.ErrEncrypted
 	case hitConnectionLimit(r):
 		return fmt.Errorf("the source's connection limit is too low for both this agent and its mysqld to connect: %s", r.IOError.Text)
-	case !connected && lasted > connectTimeout && failure != "" && r.IOState == "Yes" && r.HeartbeatAge >= 0 && r.HeartbeatAge < connectTimeout:
+	case !connected && lasted > connectTimeout && failure != "" && hearsSource(r):
 		return fmt.Errorf("the agent cannot receive from the source: %s", failure)
 	}
 	return nil

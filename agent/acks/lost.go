@@ -84,7 +84,9 @@ func (s *Server) recovered(st *mysqlctl.Status) bool {
 		return true
 	}
 	has, _ := s.own.Position()
-	return s.own.CaughtUp() && !has.IsEmpty() || !st.SuperReadOnly && st.Replica == nil
+	caughtUp := s.own.CaughtUp() && !has.IsEmpty()
+	isPrimary := !st.SuperReadOnly && st.Replica == nil
+	return caughtUp || isPrimary
 }
 
 // mayRefill reports whether the agent can store the source's transactions.

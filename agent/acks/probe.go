@@ -45,7 +45,8 @@ func (p *probe) restart() {
 
 func (p *probe) due() bool {
 	next := p.next.Load()
-	return (!p.passed.present() || p.refused.present()) && (next == nil || time.Now().After(*next))
+	unproven := !p.passed.present() || p.refused.present()
+	return unproven && (next == nil || time.Now().After(*next))
 }
 
 // last returns why the last test has failed, or nil.
@@ -71,7 +72,11 @@ func (s *Server) probeNewChannel(ctx context.Context) {
 		return
 	}
 	st, err := s.md.Monitor.Status(ctx)
-	if err == nil && (st.Replica == nil || started && st.Executed.Contains(st.Received)) {
+	if err != nil {
+		return
+	}
+	nothingToApply := started && st.Executed.Contains(st.Received)
+	if st.Replica == nil || nothingToApply {
 		s.runProbe(ctx, st.Version)
 	}
 }
@@ -84,9 +89,16 @@ func (s *Server) ProbeDue() bool {
 
 // mayProbe requires that the agent acknowledges meanwhile, and that the relay log can soon be applied.
 func (s *Server) mayProbe(st *mysqlctl.Status) bool {
-	return s.probe.due() && s.acksFor(st) && s.obstacle() == nil && s.own.CaughtUp() && (!st.ReplicaAckWanted || s.probe.last() != nil) &&
-		st.Replica.IOState == "Yes" && st.Replica.SQLState == "Yes" &&
-		st.Executed.Union(st.Received).Beyond(st.Executed).Count() < probeBacklog
+	agentAcknowledges := s.probe.due() && s.acksFor(st) && s.obstacle() == nil && s.own.CaughtUp()
+	if !agentAcknowledges {
+		return false
+	}
+	if st.ReplicaAckWanted && s.probe.last() == nil {
+		return false
+	}
+	replicates := st.Replica.IOState == "Yes" && st.Replica.SQLState == "Yes"
+	backlog := st.Executed.Union(st.Received).Beyond(st.Executed).Count()
+	return replicates && backlog < probeBacklog
 }
 
 // Probe interrupts mysqld's replication for the test.

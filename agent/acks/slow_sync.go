@@ -29,7 +29,9 @@ type Slow struct {
 func (s *Slow) Observe(now time.Time, sync time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if slow := sync >= mysqlctl.SlowSync || s.slow && sync >= fastSync; sync > 0 && slow != s.slow && now.Sub(s.at) >= minSwitchInterval {
+	stillSlow := s.slow && sync >= fastSync
+	slow := sync >= mysqlctl.SlowSync || stillSlow
+	if sync > 0 && slow != s.slow && now.Sub(s.at) >= minSwitchInterval {
 		s.slow = slow
 		s.at = now
 	}

@@ -35,8 +35,12 @@ type Mode struct {
 func Detect() (m Mode, err error) {
 	if text := os.Getenv(modeVariable); text == "" {
 		m.Enabled = pid1.IsMain()
-	} else if m.Enabled, err = strconv.ParseBool(text); err != nil {
-		return m, coded.Usage("%s: %q is neither true nor false", modeVariable, text).WithHint("Correct the variable, or remove it to let ha detect a container.")
+	} else {
+		m.Enabled, err = strconv.ParseBool(text)
+		if err != nil {
+			return m, coded.Usage("%s: %q is neither true nor false", modeVariable, text).
+				WithHint("Correct the variable, or remove it to let ha detect a container.")
+		}
 	}
 	if !m.Enabled {
 		return m, nil

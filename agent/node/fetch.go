@@ -97,7 +97,9 @@ func Fetch(ctx context.Context, replica mysqld.Replica, monitor mysqld.Monitor, 
 			}
 			checked = time.Now()
 			r := st.Replica
-			if r != nil && r.IOState == "Yes" && (r.ReadTo != readTo || r.QueueingGTID != "" && r.HeartbeatAge < fetchPause) {
+			connected := r != nil && r.IOState == "Yes"
+			insideTransaction := connected && r.QueueingGTID != "" && r.HeartbeatAge < fetchPause
+			if insideTransaction || (connected && r.ReadTo != readTo) {
 				moved, readTo = checked, r.ReadTo
 			}
 			if r == nil || r.IOState == "No" || checked.Sub(moved) > fetchStall {

@@ -86,12 +86,14 @@ func (e *executor) binlogIsLong() bool {
 
 // shouldProbe reports whether a replica should test its connection to the agent's log.
 func (e *executor) shouldProbe() bool {
-	return e.md.AgentLog != nil && e.md.AgentLog.ProbeDue() && e.tokens.Now().Role == lease.RoleReplica && e.sup.IsUp() && !e.inMaintenance()
+	due := e.md.AgentLog != nil && e.md.AgentLog.ProbeDue()
+	return due && e.tokens.Now().Role == lease.RoleReplica && e.sup.IsUp() && !e.inMaintenance()
 }
 
 // appliesAsSource reports whether a replica has source-side semi-sync enabled, which would block its SQL thread.
 func appliesAsSource(role lease.Role, st mysqlctl.Status) bool {
-	return role == lease.RoleReplica && st.Source.Enabled && st.SuperReadOnly && st.Waiting == 0 && st.Replica != nil && st.Replica.SQLState == "Yes"
+	applies := st.Replica != nil && st.Replica.SQLState == "Yes"
+	return role == lease.RoleReplica && applies && st.Source.Enabled && st.SuperReadOnly && st.Waiting == 0
 }
 
 // housekeep rechecks the server's state and does one round of housekeeping. A new order cancels it.

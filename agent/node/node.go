@@ -256,7 +256,8 @@ func (n *Node) Run(ctx context.Context) error {
 		group.Go(func() error { return n.fence.Run(ctx) })
 		group.Go(func() error {
 			// Kill a primary that begins to shut down, unless no commit can wait for a replica.
-			return n.sup.WatchShutdown(ctx, n.awaitStop, func() bool { return n.obs.MayBePrimary() && !n.cfg.Alone() && !n.closedForExit.Load() })
+			commitsMayWait := func() bool { return n.obs.MayBePrimary() && !n.cfg.Alone() && !n.closedForExit.Load() }
+			return n.sup.WatchShutdown(ctx, n.awaitStop, commitsMayWait)
 		})
 		group.Go(func() error { return n.sup.WatchManualStart(ctx) })
 		group.Go(func() error { return n.obs.RunPolls(ctx) })

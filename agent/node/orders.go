@@ -423,7 +423,8 @@ func (e *executor) depose(ctx context.Context) error {
 	gen := e.fence.Armed()
 	if err := e.fence.MakeReadOnly(ctx, e.slow.Stretch(readOnlyTimeout)); err != nil {
 		// Do not kill a server that merely refuses the agent's connection and is known to be read-only.
-		if ctx.Err() != nil || !e.fence.MustKill(err) || gen == 0 && conn.Refused(err) {
+		merelyRefused := gen == 0 && conn.Refused(err)
+		if ctx.Err() != nil || !e.fence.MustKill(err) || merelyRefused {
 			return err
 		}
 		if killed := e.sup.KillFor(ctx, supervisor.KillNotFenced, fmt.Errorf("this former primary must become a replica, but cannot be made read-only: %w", err)); killed != nil {

@@ -51,7 +51,8 @@ func (n *Node) fetchRows(ctx context.Context, copied bool) {
 
 // mayRestart reports whether mysqld can restart without disturbing maintenance, a rebuild, a backup or commits.
 func (n *Node) mayRestart(ctx context.Context) bool {
-	if n.inMaintenance() || n.rebuild.Active() || n.cfg.BackingUp != nil && n.cfg.BackingUp() {
+	backingUp := n.cfg.BackingUp != nil && n.cfg.BackingUp()
+	if n.inMaintenance() || n.rebuild.Active() || backingUp {
 		return false
 	}
 	return n.cfg.MayRestart == nil || n.cfg.MayRestart(ctx)
@@ -78,7 +79,8 @@ func (n *Node) runRefill(ctx context.Context) error {
 			pause, restarts = unfilledEvery, 0
 			continue
 		}
-		if n.cfg.Clock.Boottime() < next || restarts == maxRefillRestarts || !n.obs.Receiving() || n.obs.MayBePrimary() || !n.mayRestart(ctx) {
+		due := n.cfg.Clock.Boottime() >= next && restarts != maxRefillRestarts
+		if !due || !n.obs.Receiving() || n.obs.MayBePrimary() || !n.mayRestart(ctx) {
 			continue
 		}
 		pause = min(2*pause, refillMaxPause)

@@ -340,7 +340,8 @@ func (e *executor) finishDemotion(gen uint64, within time.Duration) {
 	disconnects := e.fence.Disconnects()
 	if run := e.running(); run != nil {
 		e.background.Go(func() {
-			if within == 0 || wait.Sleep(run, within) && e.fence.Disconnects() == disconnects && e.fence.Armed() == 0 {
+			stillDue := func() bool { return e.fence.Disconnects() == disconnects && e.fence.Armed() == 0 }
+			if within == 0 || (wait.Sleep(run, within) && stillDue()) {
 				e.fence.DisconnectClients(run)
 			}
 		})

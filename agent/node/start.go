@@ -40,7 +40,8 @@ func (n *Node) takeOverMysqld(ctx context.Context) {
 	if err == nil {
 		n.obs.NoteAsync(&st) // no poll would see that once the server is fenced
 	}
-	if err == nil && !st.ReadOnly && role == lease.RolePrimary && n.cfg.OnlyMember != nil && n.cfg.OnlyMember() && !n.inMaintenance() {
+	writablePrimary := err == nil && !st.ReadOnly && role == lease.RolePrimary
+	if writablePrimary && n.cfg.OnlyMember != nil && n.cfg.OnlyMember() && !n.inMaintenance() {
 		n.lease.Grant(stored.PrimaryEpoch, n.cfg.Clock.Boottime(), raftfsm.DefaultPolicy().Lease) // it is its own coordinator
 		epoch, left = n.lease.Remaining()
 	}

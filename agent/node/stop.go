@@ -11,7 +11,11 @@ import (
 
 // MayBeWritable reports whether the server may be writable, or may have commits that wait for acknowledgement.
 func (n *Node) MayBeWritable() bool {
-	return n.md != nil && (n.tokens.Now().Role == lease.RolePrimary && n.md.Process.Alive() || n.fence.Armed() != 0)
+	if n.md == nil {
+		return false
+	}
+	runsAsPrimary := n.tokens.Now().Role == lease.RolePrimary && n.md.Process.Alive()
+	return runsAsPrimary || n.fence.Armed() != 0
 }
 
 // KillAndKeepDown kills mysqld with SIGKILL, and keeps it down for as long as this agent runs. SIGTERM would be

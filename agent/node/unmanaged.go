@@ -51,10 +51,13 @@ func (n *Node) awaitStop(ctx context.Context) (by string) {
 // the options and plugins that ha needs to replicate and to rebuild. The function returns when the running
 // mysqld is the agent's own, has exited, or serves as the primary.
 func (n *Node) restartUnmanaged(ctx context.Context) {
-	for pid := n.md.Process.PID(); pid != 0 && n.md.Process.PID() == pid && !n.md.Process.StartedByAgent() && !n.fence.IsOpen(); {
+	pid := n.md.Process.PID()
+	unmanaged := func() bool { return pid != 0 && n.md.Process.PID() == pid && !n.md.Process.StartedByAgent() }
+	for unmanaged() && !n.fence.IsOpen() {
 		// If mysqld refuses the agent's login, restart it only if this node is known to be a replica.
 		member := n.sup.IsUp() || n.tokens.Now().Role == lease.RoleReplica
-		if member && !n.inMaintenance() && n.terminateUnmanaged(ctx) || !wait.Sleep(ctx, unmanagedRetry) {
+		terminated := member && !n.inMaintenance() && n.terminateUnmanaged(ctx)
+		if terminated || !wait.Sleep(ctx, unmanagedRetry) {
 			return
 		}
 	}

@@ -86,7 +86,8 @@ func Restore(c *Contents, req Request) (Plan, error) {
 		return Plan{}, err
 	}
 	p, refusal := t.plan(tip, req)
-	if c.Unread != nil && (refusal != nil || req.toEnd() && !req.Fallback) {
+	needsEverything := req.toEnd() && !req.Fallback
+	if c.Unread != nil && (refusal != nil || needsEverything) {
 		return p, coded.Failed("%w", c.Unread).WithHint("correct that, because newer backups or logs may be there; --fallback restores what can be read")
 	}
 	if refusal == nil {
@@ -97,7 +98,9 @@ func Restore(c *Contents, req Request) (Plan, error) {
 		return p, nil
 	}
 	others := slices.DeleteFunc(slices.Clone(t.branches), func(b *branch) bool {
-		if req.Member || req.toEnd() && req.Backup == "" && refusal.Word != coded.CodeNoBackup { // an older history's end is no substitute
+		// An older history's end is no substitute.
+		wantsThisEnd := req.toEnd() && req.Backup == "" && refusal.Word != coded.CodeNoBackup
+		if req.Member || wantsThisEnd {
 			return true
 		}
 		_, refusal := t.plan(b, req)
@@ -203,7 +206,9 @@ func (t *tree) plan(tip *branch, req Request) (Plan, *coded.Error) {
 			return p, nil
 		}
 		refusal = cmp.Or(refusal, flaw)
-		if (p.Short != "" || p.Unlogged != nil) && (best == nil || !within(p.Set, best.Set) && within(best.Set, p.Set)) {
+		fallback := p.Short != "" || p.Unlogged != nil
+		furthest := best == nil || (!within(p.Set, best.Set) && within(best.Set, p.Set))
+		if fallback && furthest {
 			best = &p
 		}
 	}
@@ -239,7 +244,8 @@ func (t *tree) allowed(r route, req *Request) []start {
 	}
 	return slices.DeleteFunc(r.starts(), func(k start) bool {
 		instead := req.Fallback && named != nil && named.Damage != "" && k.Began.Before(named.Began)
-		return tooLate(k.Backup, req.Until) || req.Backup != "" && k.Backup != named && !instead
+		notNamed := req.Backup != "" && k.Backup != named && !instead
+		return tooLate(k.Backup, req.Until) || notNamed
 	})
 }
 
@@ -251,7 +257,9 @@ func (t *tree) named(req *Request) *Backup {
 }
 
 func tooLate(k *Backup, until binlog.Until) bool {
-	return !until.Time.IsZero() && until.Time.Before(k.Copied) || !until.GTID.IsEmpty() && k.Set.Contains(until.GTID)
+	afterTime := !until.Time.IsZero() && until.Time.Before(k.Copied)
+	afterGTID := !until.GTID.IsEmpty() && k.Set.Contains(until.GTID)
+	return afterTime || afterGTID
 }
 
 const fallbackHint = "add --fallback to restore the newest moment that is intact"
@@ -262,12 +270,13 @@ func (t *tree) noBackup(r route, req *Request) *coded.Error {
 	damaged := slices.IndexFunc(tip.backups, func(k *Backup) bool { return k.Damage != "" && !tooLate(k, req.Until) })
 	const list = "`ha backup list` shows the backups"
 	const byGTID = "; if a backup's date is wrong, give --until a GTID"
+	isNamed := func(k start) bool { return k.Backup == named }
 	switch {
 	case named == nil && req.Backup != "":
 		return coded.Refused(coded.CodeNoBackup, "%s is not a complete backup", req.Backup).WithHint(list)
 	case named != nil && named.Damage != "":
 		return coded.Refused(coded.CodeBadBackup, "%s is damaged: %s", named.Where, named.Damage).WithHint(fallbackHint + "; " + list)
-	case named != nil && !req.toEnd() && (tooLate(named, req.Until) || slices.ContainsFunc(r.starts(), func(k start) bool { return k.Backup == named })):
+	case named != nil && !req.toEnd() && (tooLate(named, req.Until) || slices.ContainsFunc(r.starts(), isNamed)):
 		return coded.Refused(coded.CodeTooLate, "the backup was taken after the point given by --until: it contains the data as of %s", stamp(named.Copied)).WithHint("use an older backup; " + list + byGTID)
 	case named != nil:
 		return coded.Refused(coded.CodeBadLog, "the history %s does not continue from %s", tip.ID, named.Where).WithHint("use another backup or history; " + list)
@@ -292,8 +301,9 @@ func (r route) judge(w *walk, req *Request) (p Plan, flaw *coded.Error) {
 		}
 	}
 	var short *shortfall
-	switch reached := w.found || !req.Until.Time.IsZero() && !r[w.at].restored && !w.reach.Before(req.Until.Limit(w.have)); {
-	case reached || req.NoLogs && req.Backup == w.Where:
+	reachesTime := !req.Until.Time.IsZero() && !r[w.at].restored && !w.reach.Before(req.Until.Limit(w.have))
+	switch {
+	case w.found, reachesTime, req.NoLogs && req.Backup == w.Where:
 	case req.NoLogs:
 		short = r.newerBackup(w)
 	default:

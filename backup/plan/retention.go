@@ -132,7 +132,8 @@ func (e *Expiry) addArchive(x *archive.Index, users, kept []start, since time.Ti
 	if spare > 0 {
 		e.Logs[x.Where] = spare
 	}
-	if all && !warns && lastSign(x).Before(since) && (spare > 0 || len(x.Line) > 0) {
+	holdsSomething := spare > 0 || len(x.Line) > 0
+	if all && !warns && lastSign(x).Before(since) && holdsSomething {
 		e.Archives = append(e.Archives, x.Where)
 	}
 }

@@ -80,7 +80,10 @@ func (l *leg) gapTo(set gtid.Set, w *walk) *shortfall {
 func (r route) newerBackup(w *walk) *shortfall {
 	for _, l := range r[w.leg:] {
 		for _, k := range l.backups {
-			if k.Damage != "" && l.includes(k.Set) && (w.lacks(k.Set, k.Began) || l.left.IsZero() && k.Began.After(w.moment())) {
+			if k.Damage == "" || !l.includes(k.Set) {
+				continue
+			}
+			if w.lacks(k.Set, k.Began) || (l.left.IsZero() && k.Began.After(w.moment())) {
 				return &shortfall{code: coded.CodeBadBackup, text: k.Where + " is damaged: " + k.Damage}
 			}
 		}

@@ -30,8 +30,13 @@ type Stops struct {
 func (s *Stops) Skip(runs []binlog.Run, limit time.Time) bool {
 	nearStop := s.latest.Sub(s.stop) <= binlog.OrdinaryDisorder(true)
 	needed := slices.ContainsFunc(runs, func(run binlog.Run) bool {
-		crosses := s.past && run.From.Before(limit) || !s.past && !run.To.Before(limit)
-		return crosses && len(s.Candidates) < maxCandidates || nearStop && run.From.Before(s.stop)
+		crosses := !run.To.Before(limit)
+		if s.past {
+			crosses = run.From.Before(limit)
+		}
+		addsCandidate := crosses && len(s.Candidates) < maxCandidates
+		precedesStop := nearStop && run.From.Before(s.stop)
+		return addsCandidate || precedesStop
 	})
 	if needed {
 		return false

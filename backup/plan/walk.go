@@ -64,7 +64,8 @@ type start struct {
 func (r route) starts() (out []start) {
 	for i, l := range slices.Backward(r) {
 		for _, k := range l.backups {
-			if k.Damage == "" && l.includes(k.Set) && (l.left.IsZero() || !k.Began.After(l.left)) {
+			beforeFork := l.left.IsZero() || !k.Began.After(l.left)
+			if k.Damage == "" && l.includes(k.Set) && beforeFork {
 				out = append(out, start{k, i, r.legOf(k, i)})
 			}
 		}
@@ -162,7 +163,9 @@ func (w *walk) advance(l *leg, x *archive.Index, next *int) (moved bool) {
 		}
 		w.have = w.have.Union(after)
 		moved = true
-		w.found = !w.until.GTID.IsEmpty() && after.Contains(w.until.GTID) || !w.until.Time.IsZero() && timed && !log.Last.Before(w.until.Limit(after))
+		reachedGTID := !w.until.GTID.IsEmpty() && after.Contains(w.until.GTID)
+		reachedTime := !w.until.Time.IsZero() && timed && !log.Last.Before(w.until.Limit(after))
+		w.found = reachedGTID || reachedTime
 	}
 	w.newest = later(w.newest, newest)
 	return moved

@@ -168,7 +168,11 @@ func (s *authorScan) add(r *binlogReader, e event) error {
 		return err
 	}
 	t.left -= e.size
-	if t.domain == nil && t.left != 0 || t.domain != nil && !t.domain.endsWith(raw, r.checksums) {
+	ends := t.left == 0
+	if t.domain != nil {
+		ends = t.domain.endsWith(raw, r.checksums)
+	}
+	if !ends {
 		return nil
 	}
 	s.open = nil

@@ -101,8 +101,12 @@ func (s *GTIDScanner) readStatement(r *binlogReader, e event) error {
 		s.knowsFormat = true
 	}
 	raw, err := r.peek(e)
-	if err != nil || int64(len(raw)) == e.size && e.kind == replication.QUERY_EVENT && shortQuery(raw, r.checksums) == "BEGIN" {
+	if err != nil {
 		return err
+	}
+	whole := int64(len(raw)) == e.size
+	if whole && e.kind == replication.QUERY_EVENT && shortQuery(raw, r.checksums) == "BEGIN" {
+		return nil
 	}
 	parsed, err := r.parse(e)
 	query, ok := parsed.(*replication.QueryEvent)

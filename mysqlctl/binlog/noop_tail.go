@@ -206,5 +206,6 @@ func (relay Relay) NextIsRepeatable() bool {
 		return false
 	}
 	t, err := r.domainTransaction(e) // its end may be in the next file
-	return t.domain != nil && t.domain.flags&(flagTransactional|flagDDL|flagXA) == flagTransactional || err == nil && r.isUpkeep(t)
+	canRollBack := t.domain != nil && t.domain.flags&(flagTransactional|flagDDL|flagXA) == flagTransactional
+	return canRollBack || (err == nil && r.isUpkeep(t))
 }

@@ -35,7 +35,10 @@ func (d definition) isSerial() bool {
 }
 
 func (d definition) isCounter() bool {
-	return d.isSerial() || len(d) > 1 && !d.isIndex() && d[1:].has("AUTO_INCREMENT")
+	if d.isSerial() {
+		return true
+	}
+	return len(d) > 1 && !d.isIndex() && d[1:].has("AUTO_INCREMENT")
 }
 
 // indexes reports whether d gives a column an index.

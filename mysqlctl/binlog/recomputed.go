@@ -32,7 +32,10 @@ func RecomputesRows(statement []byte, onMariaDB bool) bool {
 	}
 	for _, mode := range modes {
 		l, dropsDuplicates, isAlter := afterAlterTable(sqllex.New(statement, mode))
-		if isAlter && (dropsDuplicates || numbersRows(l) || onMariaDB && addsUnrepeatable(l)) {
+		if !isAlter {
+			continue
+		}
+		if dropsDuplicates || numbersRows(l) || (onMariaDB && addsUnrepeatable(l)) {
 			return true
 		}
 	}

@@ -63,7 +63,9 @@ func (u Until) reached(t transaction, has bool) bool {
 	if t.domain != nil && !has {
 		limit = limit.Truncate(time.Second)
 	}
-	return u.names(t) && !u.Inclusive || !u.Time.IsZero() && !t.at.Before(limit)
+	reachedGTID := u.names(t) && !u.Inclusive
+	reachedTime := !u.Time.IsZero() && !t.at.Before(limit)
+	return reachedGTID || reachedTime
 }
 
 func (u Until) names(t transaction) bool { return u.GTID.Has(uuidText(t.sid), t.tag, t.number) }
@@ -141,8 +143,13 @@ func MissingBefore(have, found, filled, logged gtid.Set) string {
 		for n > 1 && filled.Has(uuid, "", n-1) {
 			n--
 		}
-		if err != nil || n <= 1 || have.Has(uuid, "", n-1) || logged.Has(uuid, "", n-1) || !have.Only(uuid).IsEmpty() && have.Has(uuid, "", n) {
-			continue // err is set for a tagged GTID
+		if err != nil || n <= 1 { // err is set for a tagged GTID
+			continue
+		}
+		hasPrevious := have.Has(uuid, "", n-1) || logged.Has(uuid, "", n-1)
+		hasThis := !have.Only(uuid).IsEmpty() && have.Has(uuid, "", n)
+		if hasPrevious || hasThis {
+			continue
 		}
 		return fmt.Sprintf("%s:%d and possibly earlier transactions", uuid, n-1)
 	}

@@ -92,7 +92,10 @@ func ReadRollback(ctx context.Context, files []string, keep gtid.Set, inMemory f
 			all.Torn = e.torn > 0
 			all.SpansFiles = e.checkpoint != filepath.Base(name)
 		}
-		crashed := e == last && e.inUse || e != last && e.rotated
+		crashed := e.rotated
+		if e == last {
+			crashed = e.inUse
+		}
 		if e.count > 0 && keptLater {
 			all.Refused = errors.New("a transaction that must be kept comes after the transactions to be removed")
 		}

@@ -39,7 +39,8 @@ func (s *Session) mayCommit(e *sqlscan.Effects, traits catalog.Traits) bool {
 
 // recordCommit notes the answer to a statement that may have committed. It returns its GTID if that is certain.
 func (s *Session) recordCommit(e *sqlscan.Effects, r *protocol.Reply, gtid string) string {
-	plain := (e.Kind == sqlscan.Commit || e.Kind == sqlscan.Write) && r.Err == nil && !r.ResultSet && s.transaction.atomic()
+	commits := e.Kind == sqlscan.Commit || e.Kind == sqlscan.Write
+	plain := commits && r.Err == nil && !r.ResultSet && s.transaction.atomic()
 	s.commits.doubtful = !plain || gtid == "" || !s.logsNormally()
 	if s.commits.doubtful {
 		return ""

@@ -66,7 +66,9 @@ func (s *Session) recordSettings(e *sqlscan.Effects, r *protocol.Reply, reported
 		case r.Err != nil || e.Has(sqlscan.Versioned|sqlscan.Opaque|sqlscan.SetsNextTransaction): // it may not exist, or not be set
 			s.ranUnseenCode()
 		default:
-			u.unreported, u.warns = append(u.unreported, name), u.warns || r.Warned && s.dialect.KeepsWarnings && !s.isSwitch(name)
+			u.unreported = append(u.unreported, name)
+			keepsWarning := r.Warned && s.dialect.KeepsWarnings && !s.isSwitch(name)
+			u.warns = u.warns || keepsWarning
 		}
 	}
 }
@@ -92,9 +94,13 @@ func (s *Session) unreported() []string {
 
 // NeedsConfirmation reports whether [Session.Confirm] has anything to ask, and can do so unnoticed after the given answer.
 func (s *Session) NeedsConfirmation(e *sqlscan.Effects, last *protocol.Reply) bool {
-	return (s.unconfirmed.due && !s.unconfirmed.warns || s.locks.unconfirmed) &&
-		!e.Has(sqlscan.ReadsWarnings) && last.Err == nil && last.RowCount <= 0 && (!s.leftovers.warned || s.dialect.KeepsWarnings) &&
-		s.pinned != Untracked && s.variables.obstacle() == "" // some of those variables last for one statement
+	variablesAreDue := s.unconfirmed.due && !s.unconfirmed.warns
+	if !variablesAreDue && !s.locks.unconfirmed {
+		return false
+	}
+	keepsWarnings := !s.leftovers.warned || s.dialect.KeepsWarnings
+	unnoticed := !e.Has(sqlscan.ReadsWarnings) && last.Err == nil && last.RowCount <= 0 && keepsWarnings
+	return unnoticed && s.pinned != Untracked && s.variables.obstacle() == "" // some of those variables last for one statement
 }
 
 // Confirm checks the session's settings and named locks. After an error, the connection must not be used any more.

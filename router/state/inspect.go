@@ -26,7 +26,9 @@ func (s *Session) NeedsSurvey() bool { return s.dialect.ListUserVariables == "" 
 // NeedsInspection reports whether an inspection could change how the session is moved.
 func (s *Session) NeedsInspection() bool {
 	why := cmp.Or(s.pinned, s.variables.obstacle(), s.Unfinished())
-	return (s.executed != s.inspectedAt || s.unclean) && (why == "" || why == NamedLock && !s.Lock().Certain)
+	mayHaveChanged := s.executed != s.inspectedAt || s.unclean
+	onlyDoubtfulLock := why == NamedLock && !s.Lock().Certain
+	return mayHaveChanged && (why == "" || onlyDoubtfulLock)
 }
 
 // NoteSurvey keeps a session from passing as clean if a survey has found state in it, in case no inspection follows.

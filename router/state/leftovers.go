@@ -26,7 +26,8 @@ type leftovers struct {
 
 func (l *leftovers) record(e *sqlscan.Effects, r *protocol.Reply, keepsWarnings bool) {
 	// The ID in an OK packet is not LAST_INSERT_ID(): it may be one that the statement supplied itself.
-	if r.InsertID != 0 || e.Has(sqlscan.SetsInsertID|sqlscan.Opaque|sqlscan.Calls) || e.Has(sqlscan.Inserts) && (r.Err != nil || r.ResultSet || r.Warned) {
+	mayHideID := e.Has(sqlscan.Inserts) && (r.Err != nil || r.ResultSet || r.Warned)
+	if r.InsertID != 0 || e.Has(sqlscan.SetsInsertID|sqlscan.Opaque|sqlscan.Calls) || mayHideID {
 		l.insertID = 0
 		l.insertIDChanged = true
 	}
@@ -34,7 +35,9 @@ func (l *leftovers) record(e *sqlscan.Effects, r *protocol.Reply, keepsWarnings 
 	if e.Has(sqlscan.Selects|sqlscan.Opaque|sqlscan.Calls) && r.ResultSet && r.Err == nil {
 		l.lost &^= sqlscan.ReadsFoundRows
 	}
-	if warned := r.Warned || r.Err != nil; warned || !e.Has(sqlscan.ReadsWarnings) && (!keepsWarnings || e.Has(sqlscan.UsesTables)) {
+	warned := r.Warned || r.Err != nil
+	clearsWarnings := !e.Has(sqlscan.ReadsWarnings) && (!keepsWarnings || e.Has(sqlscan.UsesTables))
+	if warned || clearsWarnings {
 		l.warned = warned
 		l.lost = l.lost &^ sqlscan.ReadsWarnings
 	}
@@ -88,7 +91,8 @@ func (s *Session) readByPrograms(e *sqlscan.Effects) (reads sqlscan.Flags) {
 	if unseen && l.calculated {
 		reads |= sqlscan.ReadsFoundRows
 	}
-	if l.usedSequence && unseen || (l.usedSequence || l.ranProgram) && s.catalog.anyHas(e.Refs, catalog.BindsToServer) {
+	mayHaveValue := l.usedSequence || l.ranProgram
+	if (l.usedSequence && unseen) || (mayHaveValue && s.catalog.anyHas(e.Refs, catalog.BindsToServer)) {
 		reads |= sqlscan.ReadsLastValue
 	}
 	return reads

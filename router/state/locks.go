@@ -54,7 +54,8 @@ func (l *locks) record(e *sqlscan.Effects, r *protocol.Reply) {
 			l.recordCall(call, answered)
 		}
 	}
-	if certain && e.Has(sqlscan.ReleasesAllLocks) && !e.Has(sqlscan.Conditional) && (!r.ResultSet || r.Peeked) {
+	releasesAll := e.Has(sqlscan.ReleasesAllLocks) && !e.Has(sqlscan.Conditional)
+	if certain && releasesAll && (!r.ResultSet || r.Peeked) {
 		l.releaseNamed()
 	}
 }
@@ -115,8 +116,9 @@ func (s *Session) LockDuring(e *sqlscan.Effects) Lock {
 
 // takesLockEarly reports whether a statement may take a named lock and then go on working. A lone call only waits for it.
 func (s *Session) takesLockEarly(e *sqlscan.Effects) bool {
-	return e.TakesNamedLock() && !e.Has(sqlscan.ReturnsLock) || s.catalog.anyHas(e.Refs, catalog.TakesLock) ||
-		e.Has(sqlscan.Opaque) && (s.locks.inStrings || e.Has(sqlscan.QuotesLock))
+	direct := e.TakesNamedLock() && !e.Has(sqlscan.ReturnsLock)
+	inDynamicSQL := e.Has(sqlscan.Opaque) && (s.locks.inStrings || e.Has(sqlscan.QuotesLock))
+	return direct || inDynamicSQL || s.catalog.anyHas(e.Refs, catalog.TakesLock)
 }
 
 func (l Lock) String() string {

@@ -135,7 +135,8 @@ func (s *Session) ShowsTransaction(e *sqlscan.Effects) bool {
 
 // RelayOptions returns how the answer to a command is to be passed on.
 func (s *Session) RelayOptions(e *sqlscan.Effects) protocol.Options {
-	return protocol.Options{HideGTIDs: s.variables.hideGTIDs, PeekRow: e.Has(sqlscan.ReturnsLock) || e.Has(sqlscan.ReleasesAllLocks) && !e.Has(sqlscan.Conditional)}
+	releasesAll := e.Has(sqlscan.ReleasesAllLocks) && !e.Has(sqlscan.Conditional)
+	return protocol.Options{HideGTIDs: s.variables.hideGTIDs, PeekRow: e.Has(sqlscan.ReturnsLock) || releasesAll}
 }
 
 // Rewrite returns a statement as the server is to run it, and updates e. It returns nil if nothing changes.
@@ -183,7 +184,8 @@ func (s *Session) Obstacle() Reason { return s.obstacle(s.Unfinished()) }
 
 func (s *Session) obstacle(unfinished Reason) Reason {
 	why := cmp.Or(unfinished, s.pinned, s.variables.obstacle(), s.found)
-	if l := &s.leftovers; why == "" && (l.insertID != 0 || l.insertIDChanged) && asNumber(s.variables.get("sql_auto_is_null").value) == "1" {
+	hasInserted := s.leftovers.insertID != 0 || s.leftovers.insertIDChanged
+	if why == "" && hasInserted && asNumber(s.variables.get("sql_auto_is_null").value) == "1" {
 		return ServerBound // IS NULL finds the row of its last INSERT
 	}
 	if why == "" && !s.canMoveTransaction() {
@@ -226,7 +228,8 @@ func (s *Session) RecordStatement(e *sqlscan.Effects, r *protocol.Reply) (gtid s
 		s.unseen = true
 	}
 	partial := r.Err != nil && len(e.Assigns) > 1 // a failed SET may have changed some variables
-	if e.Has(sqlscan.UserVariables|sqlscan.SetsRole|sqlscan.SetsCollation) || reports.charset && e.Has(sqlscan.Conditional) || partial {
+	charsetInDoubt := reports.charset && e.Has(sqlscan.Conditional)
+	if e.Has(sqlscan.UserVariables|sqlscan.SetsRole|sqlscan.SetsCollation) || charsetInDoubt || partial {
 		s.unclean = true
 	}
 	s.roleChanged = s.roleChanged || e.Has(sqlscan.SetsRole|sqlscan.Calls)

@@ -129,7 +129,11 @@ var valueSizes = map[byte]int{
 func (st *Statement) HasSurplus(command []byte) bool {
 	typesAt := nullBitmapAt + (st.parameters+7)/8 + 1
 	valuesAt := typesAt + 2*st.parameters
-	if command[0] != mysql.COM_STMT_EXECUTE || st.parameters == 0 || st.unfinished == LongData || len(command) < valuesAt || command[typesAt-1] != 1 {
+	if command[0] != mysql.COM_STMT_EXECUTE || st.parameters == 0 || st.unfinished == LongData {
+		return false
+	}
+	namesTypes := len(command) >= valuesAt && command[typesAt-1] == 1
+	if !namesTypes {
 		return false
 	}
 	rest := command[valuesAt:]

@@ -228,7 +228,8 @@ func (l *Log) prepareWitnessLog(executed, purged gtid.Set, ack bool) (have gtid.
 	l.mu.Lock()
 	full := l.full()
 	l.mu.Unlock()
-	if !have.IsEmpty() && (!have.Contains(purged) || full && !ack) {
+	cannotContinue := !have.Contains(purged) || (full && !ack)
+	if !have.IsEmpty() && cannotContinue {
 		if ack {
 			return have, "", coded.Refused(coded.CodeFailed, "the source has purged transactions that the witness log needs next")
 		}

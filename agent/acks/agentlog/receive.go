@@ -202,7 +202,8 @@ func (a *acker) acknowledge() error {
 	whole := l.store.AtBoundary()
 	// Sync a large transaction while it arrives, so that its commit does not wait for one long sync at the end.
 	early := !whole && a.syncDue() && time.Since(a.began) > longTransaction
-	if !whole && !early || !a.due && !a.idle && !a.syncDue() {
+	maySync := whole || early
+	if !maySync || (!a.due && !a.idle && !a.syncDue()) {
 		l.files.Unlock()
 		return nil
 	}

@@ -290,7 +290,8 @@ func (d *dump) sendNew() error {
 		return err
 	}
 	for i, n := range numbers {
-		if n < d.number || d.number == 0 && i+1 < len(numbers) && d.hasAllBefore(numbers[i+1]) {
+		mayBeSkipped := d.number == 0 && i+1 < len(numbers)
+		if n < d.number || (mayBeSkipped && d.hasAllBefore(numbers[i+1])) {
 			continue
 		}
 		name := logstore.Name(d.l.cfg.Dir, n)

@@ -108,8 +108,11 @@ func (o *Observer) killIfDeadlocked(ctx context.Context) {
 	o.mu.Lock()
 	diskHealthy := o.disk == nil
 	o.mu.Unlock()
-	if silent := o.silentFor(); silent >= o.cfg.Slowdown.Stretch(DeadlockedAfter) && diskHealthy && o.md.Connections.HasAbandoned() && !o.MayBePrimary() && !o.sup.ShuttingDown() {
-		if err := o.sup.KillFor(ctx, supervisor.KillHung, fmt.Errorf("mysqld has not answered for %s, and one of the agent's statements is stuck", silent.Round(time.Second))); err != nil {
+	silent := o.silentFor()
+	deadlocked := silent >= o.cfg.Slowdown.Stretch(DeadlockedAfter) && diskHealthy && o.md.Connections.HasAbandoned()
+	if deadlocked && !o.MayBePrimary() && !o.sup.ShuttingDown() {
+		why := fmt.Errorf("mysqld has not answered for %s, and one of the agent's statements is stuck", silent.Round(time.Second))
+		if err := o.sup.KillFor(ctx, supervisor.KillHung, why); err != nil {
 			o.log.Error("cannot kill mysqld", "err", err)
 		}
 	}

@@ -287,7 +287,9 @@ func (o *Observer) poll(ctx context.Context) {
 	if len(o.locked) > 0 && st.SuperReadOnly { // until the primary's unlock has been replicated
 		every = lockedEvery
 	}
-	slow := err == nil && (o.slowAt == 0 || (o.stale || now-o.slowAt > every) && now >= o.slowPostponed)
+	outdated := o.stale || now-o.slowAt > every
+	due := o.slowAt == 0 || (outdated && now >= o.slowPostponed)
+	slow := err == nil && due
 	if slow {
 		o.slowAt = now
 		o.stale = false

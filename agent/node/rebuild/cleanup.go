@@ -167,7 +167,8 @@ func (rb *Rebuilder) clean(ctx context.Context) error {
 		why = reasonToKeep(rb.place, old)
 	}
 	rb.space.set(&rb.space.whyKept, describeKept(rb.place, why))
-	if !there || old.Keep || ctx.Err() != nil || r.Replica == nil || !r.Replica.IORunning || !rb.mayRemove(old) {
+	receives := r.Replica != nil && r.Replica.IORunning
+	if !there || old.Keep || ctx.Err() != nil || !receives || !rb.mayRemove(old) {
 		return nil
 	}
 	if done, err := rb.md.Files.DropLogs(rb.place.Old(), more); err != nil || !done {
@@ -291,5 +292,6 @@ func (r *diskSpace) recordFree(free int64) {
 func (r *diskSpace) due(now time.Duration, free int64) bool {
 	since := now - r.sizedAt
 	moved := max(free-r.sizeFree, r.sizeFree-free) >= sizeMoved
-	return r.sizedAt == 0 || since > sizeEvery || moved && since > sizeShare*r.sizeTook
+	worthMeasuring := moved && since > sizeShare*r.sizeTook
+	return r.sizedAt == 0 || since > sizeEvery || worthMeasuring
 }

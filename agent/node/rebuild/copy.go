@@ -66,7 +66,8 @@ func (rb *Rebuilder) cloner(ctx context.Context, o raftfsm.Order) (xtra.CloneFun
 	return rb.watched(func(ctx context.Context, dir string, watch *copyWatch) error {
 		began := rb.clock.Boottime()
 		err := by.Cloner.Clone(ctx, src, dir, o.Throttle, watch.progress)
-		for (errors.Is(err, mysqlctl.ErrDenied) || errors.Is(err, mysqlctl.ErrLocked)) && rb.clock.Boottime()-began < DeniedFor && wait.Sleep(ctx, deniedPause) {
+		denied := func() bool { return errors.Is(err, mysqlctl.ErrDenied) || errors.Is(err, mysqlctl.ErrLocked) }
+		for denied() && rb.clock.Boottime()-began < DeniedFor && wait.Sleep(ctx, deniedPause) {
 			if err = os.RemoveAll(dir); err == nil {
 				err = by.Cloner.Clone(ctx, src, dir, o.Throttle, watch.progress)
 			}

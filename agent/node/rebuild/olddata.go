@@ -35,7 +35,11 @@ func knownDifference(p xtra.Place, old xtra.Replaced) string {
 func AwaitsComparison(dataDir string) bool {
 	p := xtra.Place{DataDir: dataDir}
 	old, there := p.Replaced()
-	return there && !p.Compared() && (old.Unlogged || mysqlctl.UnloggedHistory(p.Old())) && knownDifference(p, old) == ""
+	if !there || p.Compared() {
+		return false
+	}
+	hadUnloggedRows := old.Unlogged || mysqlctl.UnloggedHistory(p.Old())
+	return hadUnloggedRows && knownDifference(p, old) == ""
 }
 
 // mayRemove reports whether this server has everything that the replaced data held.

@@ -26,7 +26,8 @@ type record struct {
 // that an epoch has ended for this node. The floor of the next one then has all that was acknowledged.
 func (r *record) describes(epoch uint64, server string) bool {
 	sameServer := r.Server == server || r.Server == ""
-	return sameServer && (r.Epoch == epoch || r.Epoch < epoch && !r.sealed)
+	stillOpen := r.Epoch < epoch && !r.sealed
+	return sameServer && (r.Epoch == epoch || stillOpen)
 }
 
 // add records the result of a poll. epoch is that of the last order.

@@ -175,7 +175,9 @@ func ReportError(r *raftfsm.Report, err error) {
 	if failed {
 		r.MysqldErr = raftfsm.StartFailedText(err)
 	}
-	if r.Mysqld == raftfsm.MysqldDown && failed || r.Mysqld == raftfsm.MysqldStarting && !errors.Is(err, ErrExited) {
+	lastStartFailed := r.Mysqld == raftfsm.MysqldDown && failed
+	startIsBlocked := r.Mysqld == raftfsm.MysqldStarting && !errors.Is(err, ErrExited)
+	if lastStartFailed || startIsBlocked {
 		r.StartError = &raftfsm.StartError{Text: raftfsm.ShortStartError(r.MysqldErr)}
 	}
 }
@@ -252,7 +254,9 @@ func (s *Supervisor) Run(ctx context.Context) error {
 				s.findFormerPrimary(ctx)
 			}
 		case fails > 0 && !s.orderedUp():
-			if woken := s.waitFor(ctx, nil, wait.Backoff(fails, restartFirst, restartMax)); woken && !s.orderedUp() || s.cfg.InMaintenance() || !s.mayStart() {
+			woken := s.waitFor(ctx, nil, wait.Backoff(fails, restartFirst, restartMax))
+			wokenWithoutOrder := woken && !s.orderedUp()
+			if wokenWithoutOrder || s.cfg.InMaintenance() || !s.mayStart() {
 				continue // check again whether it may start
 			}
 			fallthrough

@@ -41,9 +41,12 @@ func (b *body) fill() bool {
 	var next []byte
 	if b.in == nil {
 		next, b.err = b.log.More()
-	} else if _, b.err = b.in.Peek(1); b.err == nil {
-		next, _ = b.in.Peek(int(min(b.unread, int64(b.in.Buffered()))))
-		_, _ = b.in.Discard(len(next)) // the bytes stay valid until the next Peek
+	} else {
+		_, b.err = b.in.Peek(1)
+		if b.err == nil {
+			next, _ = b.in.Peek(int(min(b.unread, int64(b.in.Buffered()))))
+			_, _ = b.in.Discard(len(next)) // the bytes stay valid until the next Peek
+		}
 	}
 	b.show(next)
 	return b.err == nil

@@ -129,12 +129,16 @@ func shown(tokens []token) string {
 			b.WriteString("...")
 			break
 		}
-		account := i > 0 && tokens[i-1].is("@") || i+1 < len(tokens) && tokens[i+1].is("@")
+		followsAt := i > 0 && tokens[i-1].is("@")
+		precedesAt := i+1 < len(tokens) && tokens[i+1].is("@")
+		account := followsAt || precedesAt
 		if t.kind == literal && !account {
 			t.raw = "'?'"
 		}
 		b.WriteString(t.raw)
-		if t.is("IDENTIFIED", "OPTIONS") || t.is("PASSWORD") && tokens[0].is("SET") || t.is("SELECT", "ROW") && tokens[0].is("CREATE") {
+		credentials := t.is("IDENTIFIED", "OPTIONS") || (t.is("PASSWORD") && tokens[0].is("SET"))
+		query := t.is("SELECT", "ROW") && tokens[0].is("CREATE")
+		if credentials || query {
 			b.WriteString(" ...")
 			break
 		}
