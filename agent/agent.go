@@ -116,7 +116,8 @@ func (a *Agent) Run(requested context.Context) error {
 	if err := a.early.members.CheckNotCopy(ctx); err != nil {
 		return err
 	}
-	if err := a.conn.Open(cluster.Options{Wire: server, Identity: a.identity, Routers: a.early.routers, Fail: a.fail, Outage: a.early.monitor.Metrics.Outage, Step: a.Step}); err != nil {
+	if err := a.conn.Open(cluster.Options{Wire: server,
+		Identity: a.identity, Routers: a.early.routers, Fail: a.fail, Outage: a.early.monitor.Metrics.Outage, Step: a.Step}); err != nil {
 		return err
 	}
 	undo = append(undo, a.stopRaft, a.serveLocal())

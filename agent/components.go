@@ -67,7 +67,12 @@ func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 	e.monitor = monitor.New(env, conn, e.secrets.Valid, e.members.Status, a.components)
 	e.comparer = integrity.NewComparer(env)
 	e.commits = commits.New(env, func() bool { return e.routers.Connected() })
-	e.routers = routers.New(env, server.Routers(), routers.Sources{Node: e.monitor.PublicNode, Trust: a.routerTrust, Lost: conn.GivenUp, Resolve: e.commits.Resolve})
+	e.routers = routers.New(env, server.Routers(), routers.Sources{
+		Node:    e.monitor.PublicNode,
+		Trust:   a.routerTrust,
+		Lost:    conn.GivenUp,
+		Resolve: e.commits.Resolve,
+	})
 	e.restart = restart.NewService(env, conn)
 	e.all = configured(
 		vip,

@@ -48,7 +48,8 @@ func (a *Agent) openDataDir() (fresh bool, err error) {
 func checkTokenFile(dir string, fresh bool) error {
 	if _, err := os.Stat(filepath.Join(dir, lease.TokenFile)); !fresh && errors.Is(err, fs.ErrNotExist) {
 		return coded.Refused(coded.CodeTorn, "%s has a node id but no token file: part of the directory was lost", dir).
-			WithHint("move everything except MySQL's data out of the directory and start the agent with --join: the host rejoins as a new node under its old name")
+			WithHint("move everything except MySQL's data out of the directory and start the agent with --join: " +
+				"the host rejoins as a new node under its old name")
 	}
 	t, err := lease.OpenTokens(dir)
 	if err != nil {
@@ -106,7 +107,8 @@ func (a *Agent) writeClientInfo() error {
 		_ = os.Remove(path)
 		return nil
 	}
-	text := fmt.Sprintf("# Written by the agent, for the commands on this host.\nlisten = %q\nadvertise = %q\ndata_dir = %q\n", a.cfg.Listen, a.cfg.Advertise, a.cfg.DataDir)
+	text := fmt.Sprintf("# Written by the agent, for the commands on this host.\nlisten = %q\nadvertise = %q\ndata_dir = %q\n",
+		a.cfg.Listen, a.cfg.Advertise, a.cfg.DataDir)
 	if a.cfg.SecretPath != "" {
 		text += fmt.Sprintf("secret_file = %q\n", a.cfg.SecretPath)
 	}

@@ -205,7 +205,8 @@ func unreachable(failures []answer) error {
 			WithHint("Use --config or HA_CONFIG to give a configuration whose secret_file holds this cluster's secret.")
 	}
 	return coded.Unreachable("no agent answers:\n%s", tried).
-		WithHint("Start an agent (systemctl start ha, or ha agent --config FILE; in the sandbox: ha sandbox up), or give the address of a running agent with --addr host:port.")
+		WithHint("Start an agent (systemctl start ha, or ha agent --config FILE; " +
+			"in the sandbox: ha sandbox up), or give the address of a running agent with --addr host:port.")
 }
 
 // hidden wraps an error so that errors.Is finds it, but leaves its text out of the message.

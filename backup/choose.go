@@ -108,9 +108,11 @@ func chooseNamed(s *raftfsm.State, v *raftfsm.View, from string) (raftfsm.Member
 		case "":
 			return m, "this node was requested with --from", nil
 		case coded.CodeDonorBusy, coded.CodeRebuilding, coded.CodeLoading:
-			return m, "", coded.Busy("%s cannot be backed up now: %s", m.Name, no.Text).WithHint("wait for that operation to finish, or choose another donor with --from")
+			return m, "", coded.Busy("%s cannot be backed up now: %s", m.Name, no.Text).
+				WithHint("wait for that operation to finish, or choose another donor with --from")
 		default:
-			return m, "", coded.Refused(coded.CodeNoDonor, "%s cannot be backed up: %s", m.Name, no.Text).WithHint("choose another donor with --from, or --from best")
+			return m, "", coded.Refused(coded.CodeNoDonor, "%s cannot be backed up: %s", m.Name, no.Text).
+				WithHint("choose another donor with --from, or --from best")
 		}
 	}
 	slices.Sort(names)

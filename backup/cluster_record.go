@@ -106,7 +106,8 @@ func readRecords(ctx context.Context, s Store) (out []ClusterRecord, err error) 
 // backup. It is then probably a bare mount point, and what is written there disappears when the disk is back.
 func CheckMounted(s Store, cluster string) error {
 	if dir, ok := s.(Dir); ok && !fsutil.Exists(dir.Path(recordName(cluster))) && !IsStore(string(dir)) {
-		return coded.Failed("%[1]s on this host is not the directory with the cluster's backups: mount it, or start afresh with `ha backup config to=%[1]s`", dir)
+		return coded.Failed("%[1]s on this host is not the directory with the cluster's backups: mount it, or start afresh with `ha backup config to=%[1]s`",
+			dir)
 	}
 	return nil
 }

@@ -105,7 +105,8 @@ func oneCluster(all []Stored, named string) (string, error) {
 	case named == "" && len(clusters) > 1:
 		return "", coded.Refused(coded.CodeNoBackup, "%w: %s", ErrWhichCluster, strings.Join(clusters, ", ")).WithHint("name one with --history")
 	case named != "" && !slices.Contains(clusters, cluster):
-		return "", coded.Refused(coded.CodeNoBackup, "the store has no backup of the cluster %s, only of: %s", cluster, strings.Join(clusters, ", ")).WithHint("name one with --history")
+		return "", coded.Refused(coded.CodeNoBackup, "the store has no backup of the cluster %s, only of: %s", cluster, strings.Join(clusters, ", ")).
+			WithHint("name one with --history")
 	}
 	return cluster, nil
 }

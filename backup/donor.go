@@ -291,7 +291,8 @@ func (d *Donor) makeCopy(ctx context.Context, s *xtra.Sender, req api.BackupRequ
 	}
 	m.Copied = time.Now().UTC()
 	if now := d.clusterRecord().Line.Current(); now.ID != before.Line.Current().ID {
-		return coded.Failed("the copy may belong to either of two histories, because the cluster's current one %s", now.Origin()).WithHint("take the backup again")
+		return coded.Failed("the copy may belong to either of two histories, because the cluster's current one %s", now.Origin()).
+			WithHint("take the backup again")
 	}
 	before.Server = d.behaviour(ctx, m)
 	m.ClusterRecord, err = json.Marshal(before)

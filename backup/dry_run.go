@@ -56,7 +56,18 @@ func (r *Restore) dryRun(ctx context.Context) (p Plan, err error) {
 	if err != nil {
 		return p, err
 	}
-	p = Plan{Backup: out.Where, History: out.History, Short: out.LogDamage, Unlogged: out.Unlogged, Taken: out.Moment, Bytes: out.Bytes, ReadBytes: out.Bytes, Logs: r.archivesUsed(), Space: need, Dir: existingParent(r.dir())}
+	p = Plan{
+		Backup:    out.Where,
+		History:   out.History,
+		Short:     out.LogDamage,
+		Unlogged:  out.Unlogged,
+		Taken:     out.Moment,
+		Bytes:     out.Bytes,
+		ReadBytes: out.Bytes,
+		Logs:      r.archivesUsed(),
+		Space:     need,
+		Dir:       existingParent(r.dir()),
+	}
 	p.LogFiles, p.LogBytes, err = r.logsNeeded(ctx)
 	if err != nil {
 		return p, err

@@ -73,7 +73,9 @@ type Receiver interface {
 }
 
 // fetchTo is like Fetch, but stores the backup in a Receiver.
-func fetchTo(ctx context.Context, client *http.Client, addr, cluster string, to Receiver, req api.BackupRequest, progress func(Progress)) (xtra.Manifest, error) {
+func fetchTo(
+	ctx context.Context, client *http.Client, addr, cluster string, to Receiver, req api.BackupRequest, progress func(Progress),
+) (xtra.Manifest, error) {
 	name := xtra.BackupName(time.Now(), cluster)
 	m, err := receive(ctx, client, addr, req, progress, func(int64) error { return nil },
 		func(ctx context.Context, in io.Reader, note noteFunc, took func(int64)) (xtra.Tree, []byte, error) {

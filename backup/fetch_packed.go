@@ -70,7 +70,8 @@ func (j *Job) Resume(ctx context.Context) (xtra.Manifest, error) {
 			continue
 		}
 		c := readCheckpoint(ctx, j.To, b.Name, time.Now())
-		if c == nil || c.Snapshot.Manifest.Cluster != j.Cluster || len(j.Request.Recipients) > 0 && !crypt.Recipients(j.Request.Recipients).Same(c.Snapshot.Manifest.Packed.Recipients) {
+		if c == nil || c.Snapshot.Manifest.Cluster != j.Cluster ||
+			len(j.Request.Recipients) > 0 && !crypt.Recipients(j.Request.Recipients).Same(c.Snapshot.Manifest.Packed.Recipients) {
 			continue
 		}
 		t := &transfer{Job: j, checkpoint: *c}
@@ -100,7 +101,8 @@ func (t *transfer) resume(ctx context.Context, name string) (m xtra.Manifest, er
 	stop, err := t.Snapshot.hold(ctx)
 	switch {
 	case coded.Word(err) == coded.CodeBackupFailed:
-		if _, err := objects.Read(ctx, t.draft, xtra.ManifestFile); !errors.Is(err, fs.ErrNotExist) { // a bucket has no locks, so its owner may have completed it
+		// A bucket has no locks, so its owner may have completed it.
+		if _, err := objects.Read(ctx, t.draft, xtra.ManifestFile); !errors.Is(err, fs.ErrNotExist) {
 			return m, ErrNothingToResume
 		}
 		return m, errors.Join(ErrNothingToResume, t.draft.discard(ctx))
@@ -121,7 +123,8 @@ func (t *transfer) resume(ctx context.Context, name string) (m xtra.Manifest, er
 		}
 	}
 	t.Sums, t.Sizes = sums, sizes
-	t.Note(fmt.Sprintf("resuming the backup of %s that began at %s; %d parts are already stored", t.Snapshot.Manifest.Donor, stamp(t.Snapshot.Manifest.Began), len(sums)))
+	t.Note(fmt.Sprintf("resuming the backup of %s that began at %s; %d parts are already stored",
+		t.Snapshot.Manifest.Donor, stamp(t.Snapshot.Manifest.Began), len(sums)))
 	return t.run(ctx)
 }
 
@@ -165,7 +168,8 @@ func (t *transfer) run(ctx context.Context) (xtra.Manifest, error) {
 		if ctx.Err() == nil {
 			_ = t.save(ctx) // the store may be what has failed; the previous checkpoint is then used
 		}
-		return m, coded.Failed("%w", err).WithHint("within %s, `ha backup --resume` continues this backup; a scheduled backup continues by itself", ResumeWithin)
+		return m, coded.Failed("%w", err).
+			WithHint("within %s, `ha backup --resume` continues this backup; a scheduled backup continues by itself", ResumeWithin)
 	}
 	t.Snapshot.release(ctx, err == nil)
 	if err != nil {

@@ -24,7 +24,8 @@ func (d *Donor) omittedTables(ctx context.Context, files *mysqlctl.Files, allowe
 	if allowed || len(tables) == 0 {
 		return tables, nil
 	}
-	return nil, coded.Refused(coded.CodeNotCloned, "a backup of %s would omit the rows of these tables, because CLONE copies only InnoDB: %s", d.Node, NamesOf(tables)).
+	return nil, coded.Refused(coded.CodeNotCloned,
+		"a backup of %s would omit the rows of these tables, because CLONE copies only InnoDB: %s", d.Node, NamesOf(tables)).
 		WithHint("convert them to InnoDB (ALTER TABLE … ENGINE=InnoDB), or dump them separately and use --without-rows")
 }
 

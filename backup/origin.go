@@ -114,7 +114,8 @@ func (r *Restore) checkOriginal(ctx context.Context) error {
 		return nil
 	}
 	if r.catalog.records[r.chosen.Cluster].Format == 0 {
-		r.note("warning: an earlier release stored no addresses, so ha cannot ask whether the cluster " + r.chosen.Cluster + " still runs: make sure that its hosts are down")
+		r.note("warning: an earlier release stored no addresses, so ha cannot ask whether the cluster " + r.chosen.Cluster +
+			" still runs: make sure that its hosts are down")
 	}
 	if alive == "" {
 		var err error

@@ -35,7 +35,8 @@ func ParseUntil(text string) (binlog.Until, error) {
 		return binlog.Until{GTID: set}, nil
 	}
 	return binlog.Until{}, coded.Usage("--until: %q is neither a time nor a single GTID", text).
-		WithHint("use a time with its zone, like 2026-01-31T12:00:00Z or 2026-01-31T13:00:00+01:00, or a GTID, like %s:7 (on MariaDB, 0-1-7)", "3e11fa47-71ca-11e1-9e33-c80aa9429562")
+		WithHint("use a time with its zone, like 2026-01-31T12:00:00Z or 2026-01-31T13:00:00+01:00, or a GTID, like %s:7 (on MariaDB, 0-1-7)",
+			"3e11fa47-71ca-11e1-9e33-c80aa9429562")
 }
 
 // parseTransaction parses the GTID of one transaction. As a set, MariaDB's 0-1-5 would include the earlier ones.
@@ -86,7 +87,8 @@ func (r *Restore) explainReplay(stage int, err error) error {
 	bad := slices.IndexFunc(r.staged[stage][:len(steps)], func(name string) bool { return strings.HasPrefix(err.Error(), filepath.Base(name)+": ") })
 	switch gap := errors.Is(err, binlog.ErrGap); {
 	case errors.Is(err, binlog.ErrDiverged):
-		return coded.Refused(coded.CodeBadLog, "%w: %w", errMixed, err).WithHint("use a backup and logs of the same cluster; after a failover that lost data, use an older backup")
+		return coded.Refused(coded.CodeBadLog, "%w: %w", errMixed, err).
+			WithHint("use a backup and logs of the same cluster; after a failover that lost data, use an older backup")
 	case errors.Is(err, binlog.ErrPastTarget):
 		return tooLate(err)
 	case bad < 0:
@@ -108,7 +110,8 @@ func (r *Restore) checkReached(m *Restored, stop time.Time) error {
 	case p.Stops:
 		return plan.NotReached(r.Until, m.Moment)
 	case !m.Set.Contains(p.Set):
-		return coded.Refused(coded.CodeLogGap, "the binary logs lack the transactions %s", p.Set.Beyond(m.Set)).WithHint("stop before them with --until, or use other logs")
+		return coded.Refused(coded.CodeLogGap, "the binary logs lack the transactions %s", p.Set.Beyond(m.Set)).
+			WithHint("stop before them with --until, or use other logs")
 	}
 	isLoad := m.Unlogged != nil && m.Unlogged.Recomputed == ""
 	if isLoad && m.Reached && !r.Until.GTID.IsEmpty() && !stop.After(m.Unlogged.From) {

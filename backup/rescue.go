@@ -51,7 +51,8 @@ func (r *Restore) Rescue(ctx context.Context, progress func(Progress)) (Restored
 	}
 	release, err := xtra.LockDir(r.dir())
 	if errors.Is(err, xtra.ErrLocked) {
-		return out, coded.Busy("another `ha restore --rescue` is running in %s", r.dir()).WithHint("stop that command first; a restore of tables counts as one too")
+		return out, coded.Busy("another `ha restore --rescue` is running in %s", r.dir()).
+			WithHint("stop that command first; a restore of tables counts as one too")
 	}
 	if err != nil {
 		return out, coded.Failed("%w", err)

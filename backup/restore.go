@@ -171,7 +171,8 @@ func (r *Restore) runOnce(ctx context.Context, progress func(Progress)) (Restore
 func (r *Restore) checkProduct(ctx context.Context, m xtra.Manifest) error {
 	version, _ := mysqlctl.InstalledVersion(ctx, r.Server.Mysqld)
 	if fl, err := detect.ForVersion(version); err == nil && fl.Product() != m.Server() {
-		return coded.Refused(coded.CodeVersion, "%s is a backup of %s %s, but %s is %s, which cannot read those files", r.chosen.Backup.Where, m.Server(), m.MySQL, r.Server.Mysqld, fl.Product()).
+		return coded.Refused(coded.CodeVersion, "%s is a backup of %s %s, but %s is %s, which cannot read those files",
+			r.chosen.Backup.Where, m.Server(), m.MySQL, r.Server.Mysqld, fl.Product()).
 			WithHint("set mysql.mysqld to a server of %s; to move the data to %s, restore them there first and load a dump", m.Server(), fl.Product())
 	}
 	return nil
@@ -303,7 +304,8 @@ func (r *Restore) run(ctx context.Context, m *Restored, progress func(Progress))
 		return coded.Failed("sync the data: %w", err)
 	}
 	if err := r.place().Fill(r.data()); err != nil {
-		return coded.Failed("move the restored files into the data directory: %w", err).WithHint("if an agent is running on this host, stop it; then check the contents of %s", r.Server.DataDir)
+		return coded.Failed("move the restored files into the data directory: %w", err).
+			WithHint("if an agent is running on this host, stop it; then check the contents of %s", r.Server.DataDir)
 	}
 	return nil
 }

@@ -58,11 +58,13 @@ func checkFresh(cfg *config.Config, r *Restore) error {
 		return coded.Failed("check whether this node already belongs to a cluster: %w", err)
 	}
 	if cfg.OnlyJoins() && r.Replace != nil {
-		return coded.Usage("--replace starts a new cluster, but the configuration sets join").WithHint("remove join from the configuration, or add --found if it sets bootstrap_expect")
+		return coded.Usage("--replace starts a new cluster, but the configuration sets join").
+			WithHint("remove join from the configuration, or add --found if it sets bootstrap_expect")
 	}
 	if cfg.OnlyJoins() && r.replays() {
 		return coded.Usage("binary logs can be replayed only for a new cluster, but the configuration sets join").
-			WithHint("a node that joins a cluster replicates missing transactions from the primary, so omit --binlogs and --until. To start a new cluster instead, remove join from the configuration, or add --found if it sets bootstrap_expect")
+			WithHint("a node that joins a cluster replicates missing transactions from the primary, so omit --binlogs and --until. " +
+				"To start a new cluster instead, remove join from the configuration, or add --found if it sets bootstrap_expect")
 	}
 	return nil
 }

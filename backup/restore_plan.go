@@ -60,7 +60,8 @@ func (r *Restore) read(ctx context.Context) (*Catalog, error) {
 	switch {
 	case len(c.Archives) > 0:
 	case r.Logs != "":
-		return nil, cmp.Or(c.Unread, error(coded.Usage("%s has no binary logs", r.Logs).WithHint("name an archive, or the directory with files like binlog.000001")))
+		return nil, cmp.Or(c.Unread,
+			error(coded.Usage("%s has no binary logs", r.Logs).WithHint("name an archive, or the directory with files like binlog.000001")))
 	case c.Unread == nil && r.Await == 0 && (!r.Until.Time.IsZero() || !r.Until.GTID.IsEmpty()):
 		return nil, coded.Usage("--until needs binary logs, and there is no archive").WithHint("name the directory with the binary logs: --binlogs DIR")
 	}
@@ -97,8 +98,18 @@ func (r *Restore) readNamed(ctx context.Context, c *Catalog) error {
 
 // choose sets r.chosen. It waits up to r.Await for the archive to reach the stop point.
 func (r *Restore) choose(ctx context.Context) (err error) {
-	req := plan.Request{History: r.History, Until: r.Until, Backup: r.Backup, NoLogs: !r.replays(), NamedLogs: r.Logs != "", Replace: r.Replace != nil, Fallback: r.Fallback,
-		Own: r.From.Running.Current().ID, Member: r.Member && !r.temporary(), Undo: r.Work != nil}
+	req := plan.Request{
+		History:   r.History,
+		Until:     r.Until,
+		Backup:    r.Backup,
+		NoLogs:    !r.replays(),
+		NamedLogs: r.Logs != "",
+		Replace:   r.Replace != nil,
+		Fallback:  r.Fallback,
+		Own:       r.From.Running.Current().ID,
+		Member:    r.Member && !r.temporary(),
+		Undo:      r.Work != nil,
+	}
 	if r.catalog != nil {
 		return r.askPlanner(ctx, req)
 	}
@@ -173,7 +184,8 @@ func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error
 // explainDate replaces a refusal if --until has the form of MariaDB's GTIDs although no backup has such GTIDs. It is
 // then probably a date, such as 27-12-2026.
 func (r *Restore) explainDate(err error) error {
-	if r.Until.GTID.State() == nil || r.catalog == nil || len(r.catalog.Stored) == 0 || slices.ContainsFunc(r.catalog.Stored, func(b Stored) bool { return !detect.ForProduct(b.Server()).Has(flavor.OwnUUID) }) {
+	if r.Until.GTID.State() == nil || r.catalog == nil || len(r.catalog.Stored) == 0 ||
+		slices.ContainsFunc(r.catalog.Stored, func(b Stored) bool { return !detect.ForProduct(b.Server()).Has(flavor.OwnUUID) }) {
 		return err
 	}
 	return coded.Usage("--until is neither a time nor a GTID of MySQL").WithHint("use a time with its zone, like 2026-01-31T12:00:00Z")

@@ -14,7 +14,8 @@ import (
 	"ha/xtra"
 )
 
-const zoneRemedy = "give this host the original's zone with `timedatectl set-timezone`, or, to accept other times, set default_time_zone in its my.cnf to an offset such as +00:00"
+const zoneRemedy = "give this host the original's zone with `timedatectl set-timezone`, or, to accept other times, " +
+	"set default_time_zone in its my.cnf to an offset such as +00:00"
 
 // checkZone refuses to replace a cluster on a host whose zone would give the application other times. For a copy, it
 // only warns.

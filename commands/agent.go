@@ -35,8 +35,14 @@ func agentCommand() *cli.Command {
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "configuration `FILE` (TOML)", EnvVars: []string{"HA_CONFIG"}},
 			&cli.StringFlag{Name: "name", Usage: "name of this node (default: the host name)"},
-			&cli.StringFlag{Name: "listen", Usage: "`ADDRESS` to listen on, host[:port], TCP and UDP (default: 127.0.0.1:8801, or 0.0.0.0:8801 to join other hosts)"},
-			&cli.StringFlag{Name: "advertise", Usage: "`ADDRESS` that other agents connect to (default: same as --listen, or the host name if that is 0.0.0.0)"},
+			&cli.StringFlag{
+				Name:  "listen",
+				Usage: "`ADDRESS` to listen on, host[:port], TCP and UDP (default: 127.0.0.1:8801, or 0.0.0.0:8801 to join other hosts)",
+			},
+			&cli.StringFlag{
+				Name:  "advertise",
+				Usage: "`ADDRESS` that other agents connect to (default: same as --listen, or the host name if that is 0.0.0.0)",
+			},
 			&cli.StringSliceFlag{Name: "join", Usage: "`ADDRESS` of another agent, host[:port]; may be repeated"},
 			&cli.StringFlag{Name: "bootstrap-expect", Usage: "bootstrap a cluster once all `N` initial hosts are running and none belongs to a cluster"},
 			&cli.BoolFlag{Name: "found", Usage: "bootstrap a cluster on a mysqld that already has data"},
@@ -137,7 +143,8 @@ func agentConfig(c *cli.Context) (config.Config, error) {
 	if c.IsSet("bootstrap-expect") {
 		n, err := strconv.Atoi(strings.TrimSpace(c.String("bootstrap-expect")))
 		if err != nil {
-			return cfg, coded.Usage("--bootstrap-expect: %q is not a number", c.String("bootstrap-expect")).WithHint("Give the number of initial hosts, witnesses included.")
+			return cfg, coded.Usage("--bootstrap-expect: %q is not a number", c.String("bootstrap-expect")).
+				WithHint("Give the number of initial hosts, witnesses included.")
 		}
 		cfg.BootstrapExpect = n
 	}

@@ -70,7 +70,11 @@ func backupCommand() *cli.Command {
 				Description: "DIR may be s3://BUCKET/PREFIX. Also deletes the leftovers of interrupted backups. Damaged\n" +
 					"backups are kept, and so is every backup that a kept incremental backup builds on. Of several\n" +
 					"clusters in one store, only the backups of this host's cluster or of --history are deleted.",
-				Flags:  []cli.Flag{historyFlag(), &cli.IntFlag{Name: "keep", Usage: "`NUMBER` of backups to keep, 1 or more", DefaultText: "required"}, agentConfigFlag()},
+				Flags: []cli.Flag{historyFlag(), &cli.IntFlag{
+					Name:        "keep",
+					Usage:       "`NUMBER` of backups to keep, 1 or more",
+					DefaultText: "required",
+				}, agentConfigFlag()},
 				Action: deleteBackups,
 			},
 			{
@@ -94,7 +98,8 @@ func identityFlag() cli.Flag {
 // printKeys prints the keys needed to restore an encrypted backup.
 func printKeys(prog *progress, keys []string, donor string) {
 	if len(keys) > 0 {
-		prog.line("the backup has encrypted data. The backup does not include the keyring of " + donor + ", and a restore needs these keys from it: " + strings.Join(keys, ", "))
+		prog.line("the backup has encrypted data. The backup does not include the keyring of " + donor +
+			", and a restore needs these keys from it: " + strings.Join(keys, ", "))
 	}
 }
 
@@ -162,7 +167,8 @@ func renderBackups(list []backup.Entry) string {
 			rows = append(rows, row("", "", b.Name, b.State, "", "", "", b.Why))
 			continue
 		}
-		rows = append(rows, row(backupKind(b.Base, b.Recipients), size.Text(cmp.Or(b.Stored, b.Bytes)), b.Name, b.State, size.Text(b.Bytes), b.Donor, b.MySQL, b.Executed))
+		rows = append(rows,
+			row(backupKind(b.Base, b.Recipients), size.Text(cmp.Or(b.Stored, b.Bytes)), b.Name, b.State, size.Text(b.Bytes), b.Donor, b.MySQL, b.Executed))
 	}
 	return plainTable(row("kind", "stored", "name", "state", "size", "donor", "mysql", "gtid executed"), rows) + "\n"
 }

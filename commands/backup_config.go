@@ -102,7 +102,8 @@ func backupChange(c *cli.Context) (ask api.SetBackupSettings, credentialsFile *s
 			return ask, nil, err
 		}
 		if cfg.Backup.Place() == "" {
-			return ask, nil, coded.Usage("ha backup config: this host's configuration has neither backup.s3 nor backup.to").WithHint("Run --adopt on the host that takes the backups.")
+			return ask, nil, coded.Usage("ha backup config: this host's configuration has neither backup.s3 nor backup.to").
+				WithHint("Run --adopt on the host that takes the backups.")
 		}
 		ask.Values = cfg.SharedBackup()
 		if cfg.Backup.CredentialsFile != "" {

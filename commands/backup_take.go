@@ -26,7 +26,8 @@ import (
 // backupJob returns the backup that the flags and the host's configuration ask for, without the connection to the cluster.
 func backupJob(c *cli.Context) (job backup.Job, err error) {
 	cfg, err := hostConfig(c)
-	if err != nil && (configPath(c) != "" || !errors.Is(err, fs.ErrPermission)) { // the configuration may ask for encryption, so the backup cannot go ahead without it
+	// The configuration may ask for encryption, so the backup cannot go ahead without it.
+	if err != nil && (configPath(c) != "" || !errors.Is(err, fs.ErrPermission)) {
 		return job, err
 	}
 	setup := findBackups(c, new(cfg))
@@ -74,7 +75,8 @@ func checkCopyEncrypts(ctx context.Context, job *backup.Job, line history.Line) 
 	for _, b := range all {
 		original := !line.Current().Owns(b.Cluster) && slices.ContainsFunc(line, func(h history.History) bool { return h.Cluster == b.Cluster })
 		if original && b.Packed != nil && len(b.Packed.Recipients) > 0 {
-			return coded.Refused(coded.CodeBackupClear, "%s has the encrypted backups of the cluster that this one is a copy of, and this backup would not be encrypted", job.To).
+			return coded.Refused(coded.CodeBackupClear,
+				"%s has the encrypted backups of the cluster that this one is a copy of, and this backup would not be encrypted", job.To).
 				WithHint("name a store for the copy with --to, or add --recipient")
 		}
 	}
@@ -137,7 +139,8 @@ func runBackup(c *cli.Context, job *backup.Job) (xtra.Manifest, error) {
 		m, err := job.Resume(c.Context)
 		if errors.Is(err, backup.ErrNothingToResume) {
 			err = coded.Refused(coded.CodeNoBackup, "%s: %w", job.To, err).
-				WithHint("take a new backup, without --resume; the donor keeps its copy of the data for %s, and only until the next backup", backup.ResumeWithin)
+				WithHint("take a new backup, without --resume; the donor keeps its copy of the data for %s, and only until the next backup",
+					backup.ResumeWithin)
 		}
 		return m, err
 	}

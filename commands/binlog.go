@@ -91,7 +91,13 @@ func searchBinlogs(c *cli.Context) error {
 
 // searchFilter builds the filter from the command line.
 func searchFilter(c *cli.Context, now time.Time) (f *search.Filter, err error) {
-	q := search.Query{Tables: c.StringSlice("table"), Kinds: c.StringSlice("kind"), MinRows: int64(c.Int("min-rows")), Limit: c.Int("limit"), All: c.Bool("all")}
+	q := search.Query{
+		Tables:  c.StringSlice("table"),
+		Kinds:   c.StringSlice("kind"),
+		MinRows: int64(c.Int("min-rows")),
+		Limit:   c.Int("limit"),
+		All:     c.Bool("all"),
+	}
 	for i, at := range []*time.Time{&q.Since, &q.Until} {
 		if flag := []string{"since", "until"}[i]; c.IsSet(flag) {
 			*at, err = sinceTime(c.String(flag), now)
@@ -136,7 +142,8 @@ func searchedArchives(c *cli.Context) (logs []search.Source, warnings []string, 
 	if all.Unread != nil {
 		warnings = append(warnings, "the archive was not searched: "+all.Unread.Error())
 	}
-	if h := from.Running.Current(); id == "" && h.Fork.IsEmpty() && slices.ContainsFunc(all.Archives, func(x archive.Index) bool { return h.Parent != "" && x.Line.Current().ID == h.Parent }) {
+	if h := from.Running.Current(); id == "" && h.Fork.IsEmpty() &&
+		slices.ContainsFunc(all.Archives, func(x archive.Index) bool { return h.Parent != "" && x.Line.Current().ID == h.Parent }) {
 		warnings = append(warnings, "transactions from before "+h.Began.Format(time.RFC3339)+" need --history "+h.Parent)
 	}
 	if len(all.Archives) > 0 {
@@ -156,7 +163,8 @@ func searchedDir(ctx context.Context, from *backup.Locations, id string) ([]sear
 	}
 	logs, err := searchSources(all, id)
 	if len(all.Archives) == 0 || err == nil && len(logs) == 0 {
-		return nil, cmp.Or(all.Unread, error(coded.Usage("%s has no binary logs", from.ArchiveDir).WithHint("Name the directory with files like binlog.000001.")))
+		return nil, cmp.Or(all.Unread,
+			error(coded.Usage("%s has no binary logs", from.ArchiveDir).WithHint("Name the directory with files like binlog.000001.")))
 	}
 	return logs, err
 }

@@ -59,8 +59,12 @@ func newApp(stdout, stderr io.Writer) *cli.App {
 		ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError:   usageError,
 		Commands: []*cli.Command{
-			setupCommand(), agentCommand(), routerCommand(), statusCommand(), switchoverCommand(), takeoverCommand(), cutoverCommand(), uninstallCommand(), failoverCommand(), pauseCommand(), resumeCommand(), doctorCommand(),
-			rebuildCommand(), removeCommand(), verifyCommand(), mysqldCommand(), maintenanceCommand(), configCommand(), eventsCommand(), explainCommand(), drillCommand(), connectCommand(), recoverCommand(), backupCommand(), withTableFlags(restoreCommand()), undoCommand(), binlogCommand(), stepDownCommand(), keygenCommand(), secretCommand(), sandboxCommand(), completionCommand(), manCommand(), removableCommand(), kubernetesCommand(), versionCommand(),
+			setupCommand(), agentCommand(), routerCommand(), statusCommand(), switchoverCommand(), takeoverCommand(),
+			cutoverCommand(), uninstallCommand(), failoverCommand(), pauseCommand(), resumeCommand(), doctorCommand(),
+			rebuildCommand(), removeCommand(), verifyCommand(), mysqldCommand(), maintenanceCommand(), configCommand(), eventsCommand(), explainCommand(),
+			drillCommand(), connectCommand(), recoverCommand(), backupCommand(), withTableFlags(restoreCommand()), undoCommand(), binlogCommand(),
+			stepDownCommand(), keygenCommand(), secretCommand(),
+			sandboxCommand(), completionCommand(), manCommand(), removableCommand(), kubernetesCommand(), versionCommand(),
 		},
 	}
 	app.CustomAppHelpTemplate = helpTemplate(app)
@@ -88,7 +92,8 @@ func prepare(commands []*cli.Command) {
 }
 
 // linuxOnly lists the commands that need Linux, because they run or manage an agent, router or mysqld on this host.
-var linuxOnly = []string{"agent", "doctor", "kubernetes", "recover", "removable", "restore", "router", "sandbox", "setup", "step-down", "takeover", "undo", "uninstall"}
+var linuxOnly = []string{"agent",
+	"doctor", "kubernetes", "recover", "removable", "restore", "router", "sandbox", "setup", "step-down", "takeover", "undo", "uninstall"}
 
 // requireLinux makes the linuxOnly commands and their subcommands refuse to run if goos is another
 // operating system. Their help still works.

@@ -30,7 +30,8 @@ func configCommand() *cli.Command {
 				Description: "With --node, shows the options that the node's mysqld is started with, and which options\n" +
 					"from its my.cnf are overridden by ha, and why. http.token prints the token for metrics and the\n" +
 					"status page, and http.ca the certificate that verifies their HTTPS.",
-				Flags:  append(timeoutFlags(locate.DefaultTimeout, outputFlag("table", "json")), &cli.StringFlag{Name: "node", Usage: "show the mysqld options of `NODE` instead"}),
+				Flags: append(timeoutFlags(locate.DefaultTimeout, outputFlag("table", "json")),
+					&cli.StringFlag{Name: "node", Usage: "show the mysqld options of `NODE` instead"}),
 				Action: showConfig,
 			},
 			{

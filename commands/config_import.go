@@ -43,7 +43,8 @@ func configImportCommand() *cli.Command {
 func importConfig(c *cli.Context) error {
 	from, to := c.Args().First(), c.String("output")
 	if slices.Contains([]string{"json", "table", "text"}, to) {
-		return coded.Usage("%s: --output takes a file name in this command, not an output format", c.Command.HelpName).WithHint("For a file with that name, use --output ./%s", to)
+		return coded.Usage("%s: --output takes a file name in this command, not an output format", c.Command.HelpName).
+			WithHint("For a file with that name, use --output ./%s", to)
 	}
 	in, err := readXenon(from, c.StringSlice("join"))
 	if err != nil {
@@ -88,7 +89,8 @@ func importConfig(c *cli.Context) error {
 func readXenon(path string, join []string) (in xenon.Import, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return in, coded.Usage("%s: %w", path, config.Cause(err)).WithHint("Give the path of Xenon's configuration file: it follows -c in Xenon's command line (`ps ax`).")
+		return in, coded.Usage("%s: %w", path, config.Cause(err)).
+			WithHint("Give the path of Xenon's configuration file: it follows -c in Xenon's command line (`ps ax`).")
 	}
 	file, err := xenon.Parse(text)
 	if err == nil {

@@ -80,7 +80,8 @@ func toConnect(st api.Status, node string, replica bool) (api.NodeStatus, error)
 	case node != "":
 		return api.NodeStatus{}, coded.Usage("ha connect: no node is called %q", node).WithHint("`ha status` lists the nodes.")
 	case !replica && st.Follows != nil:
-		return api.NodeStatus{}, coded.Errorf(coded.ExitNoPrimary, "the cluster has no primary yet: it replicates from the external source %s, which takes the writes", st.Follows.Address).
+		return api.NodeStatus{}, coded.Errorf(coded.ExitNoPrimary,
+			"the cluster has no primary yet: it replicates from the external source %s, which takes the writes", st.Follows.Address).
 			WithHint("--node NODE connects to one of the cluster's own servers.")
 	case !replica && st.Health == api.HealthNoQuorum:
 		return api.NodeStatus{}, coded.Errorf(coded.ExitNoPrimary, "too few agents answer to identify the primary").

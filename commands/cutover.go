@@ -35,10 +35,17 @@ func cutoverCommand() *cli.Command {
 			passwordFlag(),
 			sourceLoginFlag(),
 			&cli.BoolFlag{Name: "skip-verify", Usage: "do not compare the data with the source first"},
-			&cli.StringSliceFlag{Name: "discard", Usage: "`NAME` of a setting or authentication plugin that need not be preserved by the cutover; may be repeated"},
+			&cli.StringSliceFlag{
+				Name:  "discard",
+				Usage: "`NAME` of a setting or authentication plugin that need not be preserved by the cutover; may be repeated",
+			},
 			&cli.BoolFlag{Name: "source-is-off", Usage: "the source will never accept writes again: continue with the transactions received so far"},
 			&cli.BoolFlag{Name: "back", Usage: "undo the cutover: the source catches up and accepts writes again"},
-			&cli.DurationFlag{Name: "wait", Value: 5 * time.Second, Usage: "`TIME` to wait for the source's last transaction to arrive; writes are blocked meanwhile"},
+			&cli.DurationFlag{
+				Name:  "wait",
+				Value: 5 * time.Second,
+				Usage: "`TIME` to wait for the source's last transaction to arrive; writes are blocked meanwhile",
+			},
 			&cli.BoolFlag{Name: "dry-run", Usage: "show what would happen, and change nothing"},
 			outputFlag("text", "json"),
 		),
@@ -104,7 +111,8 @@ func cutOver(c *cli.Context) error {
 		case st.Follows != nil:
 			name = st.Follows.Receiver
 		case !ask.Back:
-			return coded.Refused(coded.CodeNoReplica, "ha cutover: this cluster does not replicate from an external source").WithHint("`ha status` shows its state. To change its primary: ha switchover")
+			return coded.Refused(coded.CodeNoReplica, "ha cutover: this cluster does not replicate from an external source").
+				WithHint("`ha status` shows its state. To change its primary: ha switchover")
 		}
 		i := slices.IndexFunc(st.Nodes, func(n api.NodeStatus) bool { return n.Name == name })
 		if i < 0 {

@@ -24,7 +24,10 @@ func doctorCommand() *cli.Command {
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "the agent's configuration `FILE`", EnvVars: []string{"HA_CONFIG"}},
 			&cli.BoolFlag{Name: "fix", Usage: "apply the fixes that are safe, and list them"},
-			&cli.StringFlag{Name: "login", Usage: "my.cnf `FILE` with a [client] account, used when no agent runs (default: ~/.my.cnf, else root without a password)"},
+			&cli.StringFlag{
+				Name:  "login",
+				Usage: "my.cnf `FILE` with a [client] account, used when no agent runs (default: ~/.my.cnf, else root without a password)",
+			},
 			outputFlag("text", "json"),
 		},
 		Action: runDoctor,

@@ -154,7 +154,8 @@ func (d *drill) plan(ctx context.Context, to string) (api.Begun, api.Status, err
 	}
 	for _, m := range self.State.Members {
 		if m.Name == st.Primary && m.NoPromote {
-			return api.Begun{}, st, coded.Refused(coded.CodeNoPromote, "ha drill: %s is configured not to be promoted: the drill could not make it the primary again", m.Name).
+			return api.Begun{}, st, coded.Refused(coded.CodeNoPromote,
+				"ha drill: %s is configured not to be promoted: the drill could not make it the primary again", m.Name).
 				WithHint("`ha switchover` changes the primary permanently.")
 		}
 	}

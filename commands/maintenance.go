@@ -79,7 +79,8 @@ func awaitLeftAckSet(ctx context.Context, client *api.Client, b api.Begun, prog 
 		prog.update("waiting until commits no longer depend on " + b.Name)
 		if !wait.Sleep(ctx, pollInterval) {
 			return coded.Timeout("ha maintenance: commits still depend on %s: %w", b.Name, ctx.Err()).
-				WithHint("Do not work on its mysqld yet. The request stays in force: start or repair another replica and repeat this command, or withdraw it with `ha maintenance %s off`.", b.Name)
+				WithHint("Do not work on its mysqld yet. The request stays in force: "+
+					"start or repair another replica and repeat this command, or withdraw it with `ha maintenance %s off`.", b.Name)
 		}
 	}
 }

@@ -39,10 +39,18 @@ func mysqldCommand() *cli.Command {
 			"agent starts it again.",
 		Subcommands: []*cli.Command{
 			sub("stop", "stop mysqld and keep it down",
-				"If the node is the primary, another node takes over first. mysqld stays down until\n`ha mysqld start`, even if the agent or the host restarts. If you stop the last replica,\ncommits no longer wait for an acknowledgement, unless `availability` is strict. If another\nreplica is about to resume acknowledging, the stop waits up to a minute for it."),
-			sub("start", "start mysqld after ha mysqld stop", "If there is a primary, the command waits up to a minute until the node replicates and\nacknowledges again. If that takes longer it warns, and exits with 0."),
+				"If the node is the primary, another node takes over first. "+
+					"mysqld stays down until\n`ha mysqld start`, even if the agent or the host restarts. "+
+					"If you stop the last replica,\ncommits no longer wait for an acknowledgement, unless `availability` is strict. "+
+					"If another\nreplica is about to resume acknowledging, the stop waits up to a minute for it."),
+			sub("start", "start mysqld after ha mysqld stop",
+				"If there is a primary, the command waits up to a minute until the node replicates and\nacknowledges again. "+
+					"If that takes longer it warns, and exits with 0."),
 			withRolling(sub("restart", "restart mysqld, for new settings or a new version",
-				"If the node is the primary, another one takes over first and keeps the role. mysqld's\nconfiguration is checked before anything stops. If commits need another replica that is\nabout to resume acknowledging, the restart waits for it, and is refused after a minute. The\ncommand returns when the node replicates and acknowledges as before.")),
+				"If the node is the primary, another one takes over first and keeps the role. "+
+					"mysqld's\nconfiguration is checked before anything stops. "+
+					"If commits need another replica that is\nabout to resume acknowledging, the restart waits for it, "+
+					"and is refused after a minute. The\ncommand returns when the node replicates and acknowledges as before.")),
 		},
 	}
 }
@@ -59,7 +67,8 @@ func doMysqld(c *cli.Context, do string) error {
 		prog.done()
 		switch {
 		case err != nil && ctx.Err() != nil:
-			return coded.Timeout("ha mysqld %s: not done yet: %w", do, ctx.Err()).WithHint("The agent of %s is still working on the request: check `ha status` for the result.", n.Name)
+			return coded.Timeout("ha mysqld %s: not done yet: %w", do, ctx.Err()).
+				WithHint("The agent of %s is still working on the request: check `ha status` for the result.", n.Name)
 		case err != nil:
 			return err
 		case d.Failed != "":

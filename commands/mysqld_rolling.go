@@ -42,7 +42,11 @@ func withRolling(restart *cli.Command) *cli.Command {
 		&cli.BoolFlag{Name: "dry-run", Usage: "check and show the rolling restart, and change nothing"},
 		&cli.BoolFlag{Name: "yes", Usage: "do not ask for confirmation on a terminal"},
 		&cli.BoolFlag{Name: "end-blockers", Usage: "if a session blocks the rolling restart's switchover, kill all client sessions on the primary"},
-		&cli.DurationFlag{Name: "wait", Value: rollingWait, Usage: "`TIME` that a rolling restart waits for a node to acknowledge again, or for a backup or rebuild"},
+		&cli.DurationFlag{
+			Name:  "wait",
+			Value: rollingWait,
+			Usage: "`TIME` that a rolling restart waits for a node to acknowledge again, or for a backup or rebuild",
+		},
 	}, restart.Flags...)
 	return restart
 }
@@ -197,7 +201,8 @@ func watchRolling(ctx context.Context, c *cli.Context, client *api.Client, r api
 	case r.State == api.RollingDone:
 		return printResult(c, r, "the rolling restart is complete; "+r.Primary+" is the primary\n")
 	case r.Error != nil:
-		err = reportedError(coded.ExitFailed, cmp.Or(r.Error.Word, coded.CodeRollingStopped), "the rolling restart stopped without finishing "+left+": "+r.Error.Msg,
+		err = reportedError(coded.ExitFailed,
+			cmp.Or(r.Error.Word, coded.CodeRollingStopped), "the rolling restart stopped without finishing "+left+": "+r.Error.Msg,
 			cmp.Or(r.Error.Hint, "Correct the cause, then continue with `ha mysqld restart --pending`."))
 	default:
 		err = coded.Failed("the rolling restart was cancelled without finishing %s", left)

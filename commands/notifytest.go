@@ -55,7 +55,8 @@ func notifyTest(c *cli.Context) error {
 		return err
 	}
 	if !cfg.Notify.Enabled() {
-		return coded.Usage("%s has no [notify] section, so no notifications are sent", cmp.Or(path, "the configuration")).WithHint("Run `ha config set notify.webhook=URL`, or see docs/guides/monitoring.md.")
+		return coded.Usage("%s has no [notify] section, so no notifications are sent", cmp.Or(path, "the configuration")).
+			WithHint("Run `ha config set notify.webhook=URL`, or see docs/guides/monitoring.md.")
 	}
 	var failed []string
 	for _, w := range notify.Channels(&cfg.Notify) {

@@ -37,7 +37,10 @@ func rebuildCommand() *cli.Command {
 		Flags: timeoutFlags(locate.DefaultTimeout,
 			&cli.StringFlag{Name: "node", Usage: "`NODE` (name or id) to rebuild (default: the node of the contacted agent)"},
 			&cli.StringFlag{Name: "from", Usage: "`NODE` to copy from, or best to let ha choose; required"},
-			&cli.StringFlag{Name: "engine", Usage: "`ENGINE` that makes the copy: " + strings.Join(api.Engines(), ", ") + "; default: the first one that both hosts can use"},
+			&cli.StringFlag{
+				Name:  "engine",
+				Usage: "`ENGINE` that makes the copy: " + strings.Join(api.Engines(), ", ") + "; default: the first one that both hosts can use",
+			},
 			&cli.StringFlag{Name: "throttle", Usage: "`RATE` in bytes per second, like 50MB (default: no limit)"},
 			&cli.BoolFlag{Name: "in-place", Usage: "delete the old data first, for disks too small for both copies"},
 			&cli.BoolFlag{Name: "detach", Usage: "do not wait until the rebuild is done"},
@@ -111,7 +114,8 @@ func rebuildAsk(c *cli.Context) (api.AskRebuild, error) {
 	ask := api.AskRebuild{By: operatorName(), From: c.String("from")}
 	switch ask.From {
 	case "":
-		return ask, coded.Usage("ha rebuild: --from is missing").WithHint("Name the node to copy from, or let ha choose with --from best; --dry-run shows its choice.")
+		return ask, coded.Usage("ha rebuild: --from is missing").
+			WithHint("Name the node to copy from, or let ha choose with --from best; --dry-run shows its choice.")
 	case "best":
 		ask.From = ""
 	}
@@ -192,7 +196,8 @@ func watchRebuild(c *cli.Context, client *api.Client, name string, w rebuildWatc
 	if end.Canceled {
 		return coded.Failed("the rebuild of %s was canceled %s", name, end.Err).WithHint("%s: %s. `ha status` shows its state.", name, end.Holds)
 	}
-	return coded.Failed("the rebuild of %s failed: %s", name, end.Err).WithHint("%s: %s. `ha status` shows its state; see its agent's log for details.", name, end.Holds)
+	return coded.Failed("the rebuild of %s failed: %s", name, end.Err).
+		WithHint("%s: %s. `ha status` shows its state; see its agent's log for details.", name, end.Holds)
 }
 
 // await polls until the rebuild is done.
@@ -222,7 +227,8 @@ func (w rebuildWatch) await(ctx context.Context, client *api.Client, view copyVi
 		case all.LastSeen < w.known && time.Since(began) < propagationTimeout:
 			view.setMessage("waiting for the rebuild request to reach the contacted agent")
 		default:
-			return st, coded.Timeout("the outcome of the rebuild is no longer recorded: another rebuild has replaced it, or the node was removed").WithHint("`ha events` shows what happened.")
+			return st, coded.Timeout("the outcome of the rebuild is no longer recorded: another rebuild has replaced it, or the node was removed").
+				WithHint("`ha events` shows what happened.")
 		}
 		if !wait.Sleep(ctx, rebuildEvery) {
 			return st, ctx.Err()
@@ -262,7 +268,8 @@ func rebuildStatus(c *cli.Context) error {
 		if err := printResult(c, all, renderRebuilds(all)); err != nil {
 			return err
 		}
-		if c.Bool("follow") && len(all.Rebuilds) == 1 && !all.Rebuilds[0].OK { // with --follow, exit with 1 even if the rebuild had already failed before the command began
+		// With --follow, exit with 1 even if the rebuild had already failed before the command began.
+		if c.Bool("follow") && len(all.Rebuilds) == 1 && !all.Rebuilds[0].OK {
 			return healthCode(coded.ExitFailed)
 		}
 		return nil

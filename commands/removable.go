@@ -36,5 +36,6 @@ func removable(c *cli.Context) error {
 		return nil // if the agent is stopped, uninstalling it changes nothing for clients
 	}
 	return coded.Refused(coded.CodeIsPrimary, "the primary is on this host and cannot accept writes without its agent: removing ha now would block clients").
-		WithHint("first make another node the primary: ha switchover. To keep the servers without ha: ha uninstall. If an outage is acceptable: systemctl stop ha")
+		WithHint("first make another node the primary: ha switchover. To keep the servers without ha: ha uninstall. " +
+			"If an outage is acceptable: systemctl stop ha")
 }

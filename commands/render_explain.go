@@ -102,7 +102,8 @@ func closingOf(c *explain.Change) string {
 	case c.Need == 0:
 		return fmt.Sprintf("a safe promotion needed an answer from the old primary %s, because its commits did not wait for any replica", c.Before)
 	}
-	text := fmt.Sprintf("a safe promotion needed an answer from the old primary %s, or from %d of its acknowledging replicas (%s)", c.Before, c.Need, strings.Join(c.Ackers, ", "))
+	text := fmt.Sprintf("a safe promotion needed an answer from the old primary %s, or from %d of its acknowledging replicas (%s)",
+		c.Before, c.Need, strings.Join(c.Ackers, ", "))
 	if c.Seen != nil {
 		text += "; " + c.Seen.Coordinator + " asked them"
 	}
@@ -191,7 +192,8 @@ func outlook(o explain.Outlook, primary string, soon func(seconds float64) strin
 	case o.Restart && len(o.Next) == 0:
 		text = "mysqld would be started again"
 	case o.Restart:
-		text = fmt.Sprintf("%s would take over %s if it has every transaction; otherwise mysqld of %s would be restarted", strings.Join(o.Next, " or "), soon(o.After), primary)
+		text = fmt.Sprintf("%s would take over %s if it has every transaction; otherwise mysqld of %s would be restarted",
+			strings.Join(o.Next, " or "), soon(o.After), primary)
 	case len(o.Next) > 1:
 		text += ", whichever has received the most transactions"
 	}

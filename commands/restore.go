@@ -96,7 +96,8 @@ func restore(c *cli.Context) error {
 		}
 		r.Opened = func(m backup.Restored) error {
 			client := strings.ToLower(m.Server()) // each server's client is named after it
-			return report(m, "a read-only server", "log in with the backup's accounts: "+client+" -S "+m.Socket+"\ninterrupt this command, or shut that server down, to remove the temporary data")
+			return report(m, "a read-only server",
+				"log in with the backup's accounts: "+client+" -S "+m.Socket+"\ninterrupt this command, or shut that server down, to remove the temporary data")
 		}
 	}
 	if c.Bool("dry-run") {
@@ -169,7 +170,8 @@ func reached(m backup.Restored) string {
 // printGaps prints what is missing from the restored data.
 func printGaps(prog *progress, m backup.Restored) {
 	if m.Torn != "" {
-		prog.line(m.Torn + " ends in the middle of a transaction (the file was still being written, or was only partly copied): later changes were not replayed")
+		prog.line(m.Torn +
+			" ends in the middle of a transaction (the file was still being written, or was only partly copied): later changes were not replayed")
 	}
 	if m.LogDamage != "" {
 		prog.line("warning: the restore stopped early, because " + m.LogDamage)
@@ -191,7 +193,8 @@ func printGaps(prog *progress, m backup.Restored) {
 		prog.line("warning: the backup was taken without the rows of these tables: " + backup.NamesOf(m.Without))
 	}
 	if len(m.UnknownEvents) > 0 {
-		prog.line("these scheduled events stay disabled, because it is not known whether they were enabled before the backup: " + backup.NamesOf(m.UnknownEvents))
+		prog.line("these scheduled events stay disabled, because it is not known whether they were enabled before the backup: " +
+			backup.NamesOf(m.UnknownEvents))
 	}
 	if len(m.MissingKeys) > 0 {
 		prog.line("encrypted tables cannot be read, because the keyring lacks " + backup.NamesOf(m.MissingKeys))

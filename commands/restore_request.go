@@ -59,7 +59,8 @@ func restoreRequest(c *cli.Context, cfg *config.Config, where string, beside boo
 		r.Backup = where
 	}
 	setup, forCluster := &backupSetup{host: cfg}, beside || cfg.OnlyJoins()
-	if needsStore := r.Backup == "" || store != "" || c.IsSet("until") || r.Logs != ""; cfg.OnlyJoins() && !beside || needsStore && (forCluster || where == "" && cfg.Backup.Place() == "") {
+	if needsStore := r.Backup == "" || store != "" || c.IsSet("until") || r.Logs != ""; cfg.OnlyJoins() && !beside ||
+		needsStore && (forCluster || where == "" && cfg.Backup.Place() == "") {
 		setup = findBackups(c, cfg)
 	}
 	r.From, err = setup.locations(store)

@@ -95,7 +95,8 @@ func announceTables(c *cli.Context, items []tables.Item, prog *progress) {
 func checkTableFlags(c *cli.Context) error {
 	switch {
 	case c.Bool("rescue") || c.Bool("found"):
-		return coded.Usage("ha restore: --table and --schema cannot be used with --rescue or --found").WithHint("they load into the running cluster; omit the other flag")
+		return coded.Usage("ha restore: --table and --schema cannot be used with --rescue or --found").
+			WithHint("they load into the running cluster; omit the other flag")
 	case c.String("until") == "" && c.NArg() == 0:
 		return coded.Usage("%s: --until is missing", c.Command.HelpName).WithHint("give the time or the GTID of the mistake, which `ha binlog search` finds")
 	case c.String("sql") == "":

@@ -60,7 +60,8 @@ func rotateSecret(c *cli.Context) error {
 	fmt.Fprintln(c.App.ErrWriter, "The new secret is in these files. Copy one of them to any other host that runs ha commands against this cluster.")
 	fmt.Fprintln(c.App.ErrWriter, "If monitoring uses the output of `ha config show http.token` or `http.ca`, give it the new one.")
 	if len(routers) > 0 {
-		fmt.Fprintln(c.App.ErrWriter, "Now write the output of `ha router credential` to each router's credential file. Until then, routers cannot follow a change of the primary.")
+		fmt.Fprintln(c.App.ErrWriter,
+			"Now write the output of `ha router credential` to each router's credential file. Until then, routers cannot follow a change of the primary.")
 	}
 	return nil
 }

@@ -48,7 +48,8 @@ func stepDown(c *cli.Context) error {
 		}
 	}
 	r, err := shutdown.StepDown(c.Context, cfg, c.Duration("timeout"))
-	if faulty != nil && (err != nil || r.Done == api.StepDownNothing && r.Primary == "") { // the file is invalid, so the command may have looked for the agent in the wrong place
+	// The file is invalid, so the command may have looked for the agent in the wrong place.
+	if faulty != nil && (err != nil || r.Done == api.StepDownNothing && r.Primary == "") {
 		return faulty
 	}
 	if err != nil {

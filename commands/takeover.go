@@ -37,7 +37,10 @@ func takeoverCommand() *cli.Command {
 }
 
 func takeoverLoginFlag() cli.Flag {
-	return &cli.StringFlag{Name: "login", Usage: "my.cnf `FILE` with a [client] account that has all privileges (default: ~/.my.cnf, else root without a password)"}
+	return &cli.StringFlag{
+		Name:  "login",
+		Usage: "my.cnf `FILE` with a [client] account that has all privileges (default: ~/.my.cnf, else root without a password)",
+	}
 }
 
 func discardFlag() cli.Flag {

@@ -17,7 +17,8 @@ import (
 
 // SharedBackupKeys are the names of the cluster-wide backup settings: archive.interval, and the keys of [backup] that
 // name no file of one host.
-var SharedBackupKeys = []string{"s3", "endpoint", "region", "to", "schedule", "full_every", "keep", "recipients", "compress", "verify", "interval", "throttle", "without_rows"}
+var SharedBackupKeys = []string{"s3", "endpoint",
+	"region", "to", "schedule", "full_every", "keep", "recipients", "compress", "verify", "interval", "throttle", "without_rows"}
 
 func (b *Backup) texts() map[string]*string {
 	return map[string]*string{"s3": &b.S3, "endpoint": &b.Endpoint, "region": &b.Region, "to": &b.To, "schedule": &b.Schedule,
@@ -47,7 +48,11 @@ func (c *Config) SharedBackup() map[string]string {
 		at.User = nil
 		b.Endpoint = at.String()
 	}
-	values := map[string]string{"recipients": strings.Join(b.Recipients, ","), "compress": strconv.FormatBool(b.Packed()), "interval": c.Archive.Every().String()}
+	values := map[string]string{
+		"recipients": strings.Join(b.Recipients, ","),
+		"compress":   strconv.FormatBool(b.Packed()),
+		"interval":   c.Archive.Every().String(),
+	}
 	for key, text := range b.texts() {
 		values[key] = *text
 	}
@@ -105,7 +110,8 @@ func (c *Config) setShared(key, value string) (err error) {
 	default:
 		text := b.texts()[key]
 		if text == nil {
-			return coded.Usage("there is no cluster-wide backup setting %q", key).WithHint("Settings: %s and credentials_file.", strings.Join(SharedBackupKeys, ", "))
+			return coded.Usage("there is no cluster-wide backup setting %q", key).
+				WithHint("Settings: %s and credentials_file.", strings.Join(SharedBackupKeys, ", "))
 		}
 		*text = value
 	}
@@ -119,7 +125,8 @@ func (c *Config) setShared(key, value string) (err error) {
 func CheckMinutes(values map[string]string) error {
 	for _, key := range []string{"keep", "verify", "full_every"} {
 		if onlyMinutes.MatchString(values[key]) {
-			return coded.Usage(`%s: "m" means minutes, not months`, key).WithHint("Write months as days, like 30d. If minutes are meant, write %s0s.", values[key])
+			return coded.Usage(`%s: "m" means minutes, not months`, key).
+				WithHint("Write months as days, like 30d. If minutes are meant, write %s0s.", values[key])
 		}
 	}
 	return nil

@@ -26,6 +26,7 @@ func (b *Backup) warnings(warn func(key, text, do string)) {
 		return
 	}
 	if next := plan.Next(time.Now()); keep < plan.Next(next).Sub(next) {
-		warn("backup.keep", "is "+keep.String()+", less than the time between two backups: older backups and their binary logs are deleted", `use something like "14d"`)
+		warn("backup.keep", "is "+keep.String()+", less than the time between two backups: older backups and their binary logs are deleted",
+			`use something like "14d"`)
 	}
 }

@@ -43,7 +43,8 @@ func LoadPartial(path string) (Config, error) {
 		}
 		var parse toml.ParseError
 		if errors.As(err, &parse) {
-			return c, coded.Usage("configuration %s is not valid TOML: %s", path, secretText.ReplaceAllString(strings.TrimSpace(parse.ErrorWithPosition()), "${1}...")).
+			return c, coded.Usage("configuration %s is not valid TOML: %s",
+				path, secretText.ReplaceAllString(strings.TrimSpace(parse.ErrorWithPosition()), "${1}...")).
 				WithHint("docs/reference/configuration.md shows every key with an example.")
 		}
 		return c, coded.Usage("configuration %s: %w", path, err).

@@ -129,7 +129,9 @@ func (c *Config) checkNode(f *problems) {
 		f.add("acknowledge", "applies only to a witness, because a replica acknowledges commits without this setting: remove this key, or set witness = true")
 	}
 	if n, err := size.Parse(c.KeepLog); err != nil || n < minLog {
-		f.add("keep_log", "%q is not a size of at least 1 GB: the binary log that a witness stores grows by about 1 GB an hour at 1,000 small transactions a second", c.KeepLog)
+		f.add("keep_log",
+			"%q is not a size of at least 1 GB: the binary log that a witness stores grows by about 1 GB an hour at 1,000 small transactions a second",
+			c.KeepLog)
 	}
 	for _, d := range [][2]string{{"data_dir", c.DataDir}, {"runtime_dir", c.RuntimeDir}} {
 		if info, err := os.Stat(d[1]); err == nil && !info.IsDir() {

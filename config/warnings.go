@@ -35,7 +35,8 @@ func Warnings(path string) []Warning {
 	for _, d := range []struct {
 		key   string
 		value time.Duration
-	}{{"mysql.start_timeout", c.MySQL.StartTimeout}, {"hooks.timeout", c.Hooks.Timeout}, {"notify.after", c.Notify.After}, {"notify.timeout", c.Notify.Timeout}} {
+	}{{"mysql.start_timeout", c.MySQL.StartTimeout},
+		{"hooks.timeout", c.Hooks.Timeout}, {"notify.after", c.Notify.After}, {"notify.timeout", c.Notify.Timeout}} {
 		key := strings.Split(d.key, ".")
 		switch {
 		case !meta.IsDefined(key...):
@@ -46,12 +47,14 @@ func Warnings(path string) []Warning {
 		}
 	}
 	if info, err := os.Stat(path); err == nil && c.Notify.Webhook != "" && exposed(path, info) {
-		warn("notify.webhook", "is readable by all users of this host, so any of them can post to the webhook", "chmod 600 "+path+", or move the URL to notify.webhook_file")
+		warn("notify.webhook", "is readable by all users of this host, so any of them can post to the webhook",
+			"chmod 600 "+path+", or move the URL to notify.webhook_file")
 	}
 	c.Backup.warnings(warn)
 	if c.MySQL.User != "" {
 		if _, err := Lookup(c.MySQL.User); err != nil {
-			warn("mysql.user", "names "+c.MySQL.User+", a user that does not exist on this host: mysqld would not start", "create the user, or set mysql.user to the owner of the data directory")
+			warn("mysql.user", "names "+c.MySQL.User+", a user that does not exist on this host: mysqld would not start",
+				"create the user, or set mysql.user to the owner of the data directory")
 		}
 	}
 	for _, p := range []struct{ key, value string }{

@@ -99,7 +99,9 @@ func (s *Scene) checkGTIDs(ctx context.Context, st api.Status) error {
 			held, err = load.Executed(ctx, primary)
 		}
 		if err != nil || !held.Contains(set) {
-			errs = append(errs, fmt.Errorf("(iv) %s has GTIDs that %s lacks, and the status does not report it: %s %s", server.Name, st.Primary, set.Beyond(held), errSuffix(err)))
+			errs = append(errs,
+				fmt.Errorf("(iv) %s has GTIDs that %s lacks, and the status does not report it: %s %s",
+					server.Name, st.Primary, set.Beyond(held), errSuffix(err)))
 		}
 	}
 	return errors.Join(errs...)
@@ -158,9 +160,11 @@ func (s *Scene) checkSettings(ctx context.Context, st api.Status) error {
 		primary := server.Name == st.Primary
 		db.Close()
 		acker := s.byMysqld && !primary && !isSpare(st, server.Name)
-		if err != nil || ro == primary || source != primary || replica != acker || primary && (!noReplica || k != int64(st.AcksWanted) || timeout < 4294967295000) {
-			errs = append(errs, fmt.Errorf("(vii) settings of %s (primary: %v): super_read_only %v, source %v, replica %v, wait_no_replica %v, count %d, timeout %d %s",
-				server.Name, primary, ro, source, replica, noReplica, k, timeout, errSuffix(err)))
+		if err != nil || ro == primary || source != primary || replica != acker ||
+			primary && (!noReplica || k != int64(st.AcksWanted) || timeout < 4294967295000) {
+			errs = append(errs,
+				fmt.Errorf("(vii) settings of %s (primary: %v): super_read_only %v, source %v, replica %v, wait_no_replica %v, count %d, timeout %d %s",
+					server.Name, primary, ro, source, replica, noReplica, k, timeout, errSuffix(err)))
 		}
 	}
 	return errors.Join(errs...)

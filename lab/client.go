@@ -50,7 +50,8 @@ func (l *Lab) dialName(name string) string { return fmt.Sprintf("lab%d-%s", l.nu
 
 // DSN returns the application's DSN from a client to addr. wait is the read timeout; 0 means none.
 func (l *Lab) DSN(client, addr string, wait time.Duration) string {
-	return fmt.Sprintf("%s:%s@%s(%s:3306)/%s?timeout=%s&readTimeout=%s", sandbox.AppUser, sandbox.AppPassword, l.dialName(client), addr, sandbox.AppSchema, min(wait, time.Second), wait)
+	return fmt.Sprintf("%s:%s@%s(%s:3306)/%s?timeout=%s&readTimeout=%s",
+		sandbox.AppUser, sandbox.AppPassword, l.dialName(client), addr, sandbox.AppSchema, min(wait, time.Second), wait)
 }
 
 // LocalDSN returns the application's DSN on the host itself.

@@ -275,7 +275,8 @@ func (l *Lab) config(o Options, h *Host) string {
 		fmt.Fprintf(&b, "witness = true\nacknowledge = %t\n", o.KeepLog)
 	} else {
 		fmt.Fprintf(&b, "[mysql]\nmysqld = %q\ndata_dir = %q\nuser = \"root\"\ndefaults_file = %q\n", o.Mysqld, MySQLDisk+"/data", optionFile)
-		b.WriteString("options = [\"--innodb-buffer-pool-size=64M\", \"--loose-innodb-redo-log-capacity=48M\", \"--max-connections=100\", \"--table-open-cache=400\"")
+		b.WriteString("options = [\"--innodb-buffer-pool-size=64M\", \"--loose-innodb-redo-log-capacity=48M\", \"--max-connections=100\", " +
+			"\"--table-open-cache=400\"")
 		for _, option := range o.MysqldOptions {
 			fmt.Fprintf(&b, ", %q", option)
 		}

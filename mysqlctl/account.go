@@ -152,7 +152,8 @@ func (s *Accounts) DropWithoutPassword(ctx context.Context, keep []string) error
 	for _, user := range slices.DeleteFunc(users, func(u string) bool { return slices.Contains(keep, u) }) {
 		var plugin string
 		var hash []byte
-		if err := s.conn.readOne(ctx, []any{&plugin, &hash}, "SELECT plugin, authentication_string FROM mysql.user WHERE User = ? AND Host = '%'", user); err != nil {
+		if err := s.conn.readOne(ctx,
+			[]any{&plugin, &hash}, "SELECT plugin, authentication_string FROM mysql.user WHERE User = ? AND Host = '%'", user); err != nil {
 			return err
 		}
 		if empty, _ := auth.CheckHashingPassword(hash, "", plugin); !empty { // it fails for other plugins

@@ -26,7 +26,8 @@ type FirstStart struct {
 // can be repeated, so any later primary completes an interrupted attempt.
 func (f FirstStart) Apply(ctx context.Context, s *Server) (applied bool, err error) {
 	var begun, done bool
-	err = s.Connections.readOne(ctx, []any{&begun}, "SELECT COUNT(*) > 0 FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'ha' AND TABLE_NAME = 'first_start'")
+	err = s.Connections.readOne(ctx,
+		[]any{&begun}, "SELECT COUNT(*) > 0 FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'ha' AND TABLE_NAME = 'first_start'")
 	if err != nil {
 		return false, err
 	}

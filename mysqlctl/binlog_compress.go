@@ -49,7 +49,9 @@ func (s *Monitor) compressionHazards(ctx context.Context, fl flavor.Flavor) ([]P
 	}
 	var found []Problem
 	if size, _ := strconv.ParseInt(values[limit], 10, 64); size < maxPacket {
-		found = append(found, Problem{coded.CodeCompressed, fmt.Sprintf("the binary log is compressed and %s is %s: a transaction larger than that limit stops replication", limit, values[limit])})
+		found = append(found,
+			Problem{coded.CodeCompressed,
+				fmt.Sprintf("the binary log is compressed and %s is %s: a transaction larger than that limit stops replication", limit, values[limit])})
 	}
 	readers, err := fl.ExternalReaders(ctx, s.conn.read)
 	if len(readers) > 0 {

@@ -173,13 +173,18 @@ func (s *Files) claim(p logLocation, id string) error {
 		return fmt.Errorf("%w: %w", ErrLogLocation, err)
 	case now.ID == id:
 	case s.ownerIsElsewhere(now):
-		return fmt.Errorf("%w: the log belongs to another server, whose data directory is %s; change log_bin and relay_log on one of the two servers", ErrLogLocation, now.Dir)
+		return fmt.Errorf("%w: the log belongs to another server, whose data directory is %s; change log_bin and relay_log on one of the two servers",
+			ErrLogLocation, now.Dir)
 	case p.Take == takesLog && now.ID != "":
-		return fmt.Errorf("%w: the log belongs to the data that %s held earlier. If it also matches this server's current data, run rm %s; otherwise move %s away", ErrLogLocation, now.Dir, ownerFile(index), index)
+		return fmt.Errorf("%w: the log belongs to the data that %s held earlier. "+
+			"If it also matches this server's current data, run rm %s; otherwise move %s away", ErrLogLocation, now.Dir, ownerFile(index), index)
 	case p.Take == "" && !fsutil.MayExist(quarantinedIndex(index, id)):
-		return fmt.Errorf("%w: the log is missing. Mount its disk or restore its files; if they are lost, run rm %s to start a new log", ErrLogLocation, filepath.Join(s.cfg.DataDir, settingsFile))
+		return fmt.Errorf("%w: the log is missing. Mount its disk or restore its files; if they are lost, run rm %s to start a new log",
+			ErrLogLocation, filepath.Join(s.cfg.DataDir, settingsFile))
 	case now.ID == "" && p.Take != takesLog && fsutil.MayExist(index):
-		return fmt.Errorf("%w: a log of an unknown server already exists at that path. If another mysqld writes it, change log_bin and relay_log on one of the two servers; if not, move %s and the files that it lists away", ErrLogLocation, index)
+		return fmt.Errorf("%w: a log of an unknown server already exists at that path. "+
+			"If another mysqld writes it, change log_bin and relay_log on one of the two servers; if not, move %s and the files that it lists away",
+			ErrLogLocation, index)
 	case now.ID != "":
 		if err := s.quarantineIndex(index, now.ID); err != nil {
 			return err
@@ -223,7 +228,8 @@ func (s *Files) quarantineIndex(index, id string) error {
 		if fsutil.MayExist(to) {
 			return nil
 		}
-		return errors.Join(fsutil.ReplaceDurably(to, nil, 0o600), s.cfg.chown(to)) // the log has no files yet; write an empty index so that it is not reported as missing
+		// The log has no files yet; write an empty index so that it is not reported as missing.
+		return errors.Join(fsutil.ReplaceDurably(to, nil, 0o600), s.cfg.chown(to))
 	}
 	if fsutil.MayExist(to) {
 		return fmt.Errorf("%w: %s already exists; move it away", ErrLogLocation, to)

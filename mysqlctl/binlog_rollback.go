@@ -79,7 +79,8 @@ func (s *Binlogs) planRollback(ctx context.Context, files []string, keep gtid.Se
 
 // markCrashed marks the data as unverified because crash recovery may have lost the changes of some logged transactions.
 func (s *Files) markCrashed(unfinished gtid.Set) error {
-	why := "mysqld crashed just after it had logged " + unfinished.String() + ", and crash recovery does not restore changes to accounts, to MyISAM or Aria tables, or by XA"
+	why := "mysqld crashed just after it had logged " + unfinished.String() +
+		", and crash recovery does not restore changes to accounts, to MyISAM or Aria tables, or by XA"
 	s.log.Warn("this server's data must be compared with the primary's", "why", why)
 	marked, err := s.markUnverified(why)
 	if marked {
@@ -139,7 +140,8 @@ func (s *Server) startRollingBack(ctx context.Context, plan *plannedRollback) er
 		s.log.Warn("binary log truncated", "executed", executed)
 	default:
 		s.Files.killedCommits.Store(new(executed.Beyond(plan.keep)))
-		s.log.Warn("mysqld had already committed some unacknowledged transactions, for example after KILL QUERY: they are errant", "gtid", executed.Beyond(plan.keep))
+		s.log.Warn("mysqld had already committed some unacknowledged transactions, for example after KILL QUERY: they are errant",
+			"gtid", executed.Beyond(plan.keep))
 	}
 	return nil
 }

@@ -111,7 +111,8 @@ func (s *Binlogs) truncateTail(ctx context.Context, fl flavor.Flavor, keep gtid.
 		return Truncation{}, refuseUnreadable(err)
 	}
 	if lacking := base.Beyond(keep); !lacking.IsEmpty() {
-		return Truncation{}, fmt.Errorf("%w: the server had already executed %s when ha last started it, so those transactions cannot be rolled back", ErrNoTruncation, lacking)
+		return Truncation{}, fmt.Errorf("%w: the server had already executed %s when ha last started it, so those transactions cannot be rolled back",
+			ErrNoTruncation, lacking)
 	}
 	files, err := s.files.binlogFiles()
 	if err != nil {
@@ -140,7 +141,8 @@ func (s *Binlogs) truncateTail(ctx context.Context, fl flavor.Flavor, keep gtid.
 		case t.Refused != nil:
 			return Truncation{}, fmt.Errorf("%w: %s: %w: %s", ErrNoTruncation, filepath.Base(files[i]), t.Refused, t.Lacking)
 		case i < len(files)-1:
-			return Truncation{}, fmt.Errorf("%w: %s contains %s, but only the last binary log can be truncated", ErrNoTruncation, filepath.Base(files[i]), t.Lacking)
+			return Truncation{}, fmt.Errorf("%w: %s contains %s, but only the last binary log can be truncated",
+				ErrNoTruncation, filepath.Base(files[i]), t.Lacking)
 		}
 		return s.truncate(files[i], t)
 	}

@@ -35,7 +35,8 @@ func (s *Connections) hangUp(ctx context.Context, ids []uint64) (left []uint64) 
 		return true
 	})
 	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES) {
-		s.log.Warn("killing client sessions one by one, because closing all their sockets at once needs Linux 5.6 and CAP_SYS_PTRACE", "sessions", len(open), "err", err)
+		s.log.Warn("killing client sessions one by one, because closing all their sockets at once needs Linux 5.6 and CAP_SYS_PTRACE",
+			"sessions", len(open), "err", err)
 	} else if err != nil {
 		s.log.Debug("cannot close client connections", "err", err)
 	}

@@ -49,7 +49,8 @@ func (s *Files) Uncloned(context.Context) ([]string, error) {
 
 // NeverCloned is like [Files.Uncloned], but asks the server and includes empty tables, as they are in a clone.
 func (s *Cloner) NeverCloned(ctx context.Context) (found []string, err error) {
-	rows, err := s.conn.textRows(ctx, "SELECT TABLE_SCHEMA, TABLE_NAME, ENGINE FROM information_schema.TABLES WHERE ENGINE <> 'InnoDB' AND TABLE_SCHEMA NOT IN "+flavor.SystemSchemas)
+	rows, err := s.conn.textRows(ctx,
+		"SELECT TABLE_SCHEMA, TABLE_NAME, ENGINE FROM information_schema.TABLES WHERE ENGINE <> 'InnoDB' AND TABLE_SCHEMA NOT IN "+flavor.SystemSchemas)
 	for _, row := range rows {
 		if _, keeps := rowFiles[row[2]]; keeps {
 			found = append(found, fmt.Sprintf("%s.%s (%s)", row[0], row[1], row[2]))

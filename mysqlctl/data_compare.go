@@ -30,7 +30,8 @@ func (s *Tables) Reader(ctx context.Context) (*compare.Reader, error) {
 	err = c.Conn.QueryRowContext(ctx, `SELECT COUNT(*) FROM information_schema.USER_PRIVILEGES
  WHERE PRIVILEGE_TYPE = 'SELECT' AND GRANTEE = CONCAT('''', REPLACE(CURRENT_USER(), '@', '''@'''), '''')`).Scan(&may)
 	if err == nil && may == 0 {
-		err = fmt.Errorf("%w: mysqld was started by an older agent, so the agent's account lacks the SELECT privilege: restart mysqld (ha mysqld restart)", ErrUnsupported)
+		err = fmt.Errorf("%w: mysqld was started by an older agent, so the agent's account lacks the SELECT privilege: restart mysqld (ha mysqld restart)",
+			ErrUnsupported)
 	}
 	if err != nil {
 		r.Close()

@@ -43,7 +43,8 @@ func (s *Tables) EnsureSchema(ctx context.Context, clusterID string) error {
 		return fmt.Errorf("%w: %s", ErrForeignCluster, id)
 	}
 	var tables int
-	err = s.conn.readOne(ctx, []any{&tables}, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'ha' AND TABLE_NAME IN ('cluster', 'barrier')")
+	err = s.conn.readOne(ctx,
+		[]any{&tables}, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'ha' AND TABLE_NAME IN ('cluster', 'barrier')")
 	if err != nil {
 		return err
 	}
@@ -58,7 +59,8 @@ func (s *Tables) EnsureSchema(ctx context.Context, clusterID string) error {
 	}
 	if tables < 2 {
 		statements = append(statements, createSchema,
-			"CREATE TABLE IF NOT EXISTS ha.barrier (id INT UNSIGNED NOT NULL PRIMARY KEY, epoch BIGINT UNSIGNED NOT NULL, token BIGINT UNSIGNED NOT NULL, ts TIMESTAMP(6) NOT NULL) ENGINE=InnoDB",
+			"CREATE TABLE IF NOT EXISTS ha.barrier (id INT UNSIGNED NOT NULL PRIMARY KEY, epoch BIGINT UNSIGNED NOT NULL, "+
+				"token BIGINT UNSIGNED NOT NULL, ts TIMESTAMP(6) NOT NULL) ENGINE=InnoDB",
 			"CREATE TABLE IF NOT EXISTS ha.cluster (id VARCHAR(64) NOT NULL PRIMARY KEY) ENGINE=InnoDB")
 	}
 	for _, statement := range statements {

@@ -38,7 +38,8 @@ func (s *Files) refillScript(fl flavor.Flavor, r *memtable.Refill) string {
 	if len(statements) == 0 {
 		return ""
 	}
-	setup := []string{flavor.SessionSetup(true), "SET SESSION sql_log_bin = 0, max_heap_table_size = DEFAULT, foreign_key_checks = 0, sql_mode = " + flavor.Quote(memtable.SQLMode)}
+	setup := []string{flavor.SessionSetup(true),
+		"SET SESSION sql_log_bin = 0, max_heap_table_size = DEFAULT, foreign_key_checks = 0, sql_mode = " + flavor.Quote(memtable.SQLMode)}
 	return fl.InitScript(append(setup, statements...))
 }
 

@@ -154,7 +154,8 @@ func (s *StartOptions) CheckValue(ctx context.Context, name, value string) error
 	now, _ := strconv.ParseFloat(current.String, 64)
 	// A minimum above the current value is not real: it can be a negative number that is shown as unsigned.
 	if least, err := strconv.ParseFloat(minimum.String, 64); err == nil && n < least && least <= now {
-		return fmt.Errorf("%w: %s=%s is below the minimum of %s (a size is in bytes unless it ends in K, M or G)", ErrInvalidConfig, name, number, minimum.String)
+		return fmt.Errorf("%w: %s=%s is below the minimum of %s (a size is in bytes unless it ends in K, M or G)",
+			ErrInvalidConfig, name, number, minimum.String)
 	}
 	return nil
 }

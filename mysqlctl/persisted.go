@@ -37,7 +37,8 @@ var harmless = map[string]string{
 func (s *Files) resetGuardedPersisted() {
 	names := s.persisted(true)
 	if len(names) > 0 {
-		s.log.Warn("removed persisted variables from mysqld-auto.cnf, because they would override ha's settings", "variables", strings.Join(names, ", "), "before", datadir.PersistedFile+".before-ha")
+		s.log.Warn("removed persisted variables from mysqld-auto.cnf, because they would override ha's settings",
+			"variables", strings.Join(names, ", "), "before", datadir.PersistedFile+".before-ha")
 	}
 }
 

@@ -33,7 +33,8 @@ func (s *Monitor) KeepErrorLog(ctx context.Context) error {
 	verbosityName, sinksName := fl.Name(flavor.ErrorLogVerbosity), fl.Name(flavor.ErrorLogSinks)
 	var path, services string
 	var verbosity int
-	if err := s.conn.readOne(ctx, []any{&path, &services, &verbosity}, "SELECT @@global.log_error, @@global."+sinksName+", @@global."+verbosityName); err != nil {
+	if err := s.conn.readOne(ctx,
+		[]any{&path, &services, &verbosity}, "SELECT @@global.log_error, @@global."+sinksName+", @@global."+verbosityName); err != nil {
 		return err
 	}
 	if actual, err := os.Stat(path); err == nil {
@@ -90,7 +91,8 @@ func (s *Process) markStart() error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(f, "%s 0 [Note] [ha] %s enabled for mysqld starting as process %d\n", time.Now().UTC().Format("2006-01-02T15:04:05.000000Z"), fileSink, pid)
+	_, err = fmt.Fprintf(f, "%s 0 [Note] [ha] %s enabled for mysqld starting as process %d\n",
+		time.Now().UTC().Format("2006-01-02T15:04:05.000000Z"), fileSink, pid)
 	return errors.Join(err, f.Close())
 }
 

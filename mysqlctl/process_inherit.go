@@ -101,7 +101,8 @@ func (in *Inheritance) lose(name, what, fix string) { in.Lost = append(in.Lost, 
 func (in *Inheritance) keep(arg string, own []string, dynamic bool) {
 	i := Inherited{Option: arg, Dynamic: dynamic}
 	if arg == maskedOption {
-		in.lose(i.Name(), "mysqld --print-defaults hides options whose names begin with password, such as password_history", "set mysql.defaults_file to the option file that contains them")
+		in.lose(i.Name(), "mysqld --print-defaults hides options whose names begin with password, such as password_history",
+			"set mysql.defaults_file to the option file that contains them")
 		return
 	}
 	if option.Option(arg).IsSecret() {
@@ -199,9 +200,12 @@ func (in *Inheritance) addVariables(ctx context.Context, s *StartOptions, own []
 		switch stored, isPersisted := persisted[name]; {
 		case isPersisted && !sameSetting(stored, value):
 			in.lose(name, fmt.Sprintf("the current value is %q, but the persisted value is %q", value, stored), "run SET PERSIST with the correct value")
-		case isPersisted, builtIn && sameSetting(start, value), variable.DefaultWithoutOption(name) != "" && sameSetting(variable.DefaultWithoutOption(name), value):
+		case isPersisted, builtIn && sameSetting(start, value),
+			variable.DefaultWithoutOption(name) != "" && sameSetting(variable.DefaultWithoutOption(name), value):
 		case utf8.RuneCountInString(value) >= shownLength:
-			in.lose(name, "SHOW VARIABLES truncates the value, so ha cannot read all of it", s.persistAdvice("set the variable with SET PERSIST, or put it into my.cnf and restart mysqld", "put the variable into my.cnf and restart mysqld"))
+			in.lose(name, "SHOW VARIABLES truncates the value, so ha cannot read all of it",
+				s.persistAdvice("set the variable with SET PERSIST, or put it into my.cnf and restart mysqld",
+					"put the variable into my.cnf and restart mysqld"))
 		default: // use --loose, because a later MySQL version or a new data directory may not know the variable
 			in.keep("--loose-"+variable.Option(name)+"="+value, own, true)
 		}
@@ -219,7 +223,8 @@ var filterVariable = regexp.MustCompile(`^replicate_(do|ignore|wild|rewrite)_`)
 // does from log_basename or pid_file. Under another name it would start a new log, and forget its GTIDs.
 func (in *Inheritance) keepLogNames(s *StartOptions, own []string, running map[string]string) {
 	all := option.Parse(slices.Concat(own, inheritedArgs(in.Options)))
-	if now := running["log_bin_basename"]; all.Has("log_bin") && all.Text("log_bin") == "" && filepath.IsAbs(now) && s.files.relative(now) != s.files.wantedBinary(all).Base {
+	if now := running["log_bin_basename"]; all.Has("log_bin") && all.Text("log_bin") == "" && filepath.IsAbs(now) &&
+		s.files.relative(now) != s.files.wantedBinary(all).Base {
 		in.Options = slices.DeleteFunc(in.Options, func(i Inherited) bool { return i.Name() == "log_bin" })
 		in.keep("--log-bin="+s.files.relative(now), own, false)
 	}
@@ -280,13 +285,17 @@ func (in *Inheritance) addOtherLosses(ctx context.Context, s *StartOptions, runn
 		return err
 	}
 	if now, next := s.conn.flavor().Series(), installed.Series(); now != next {
-		in.lose("version", fmt.Sprintf("the server runs %s %s, and %s would convert its data to %s irreversibly", s.conn.flavor().Product(), now, s.cfg.Mysqld, next), "set mysql.mysqld")
+		in.lose("version",
+			fmt.Sprintf("the server runs %s %s, and %s would convert its data to %s irreversibly", s.conn.flavor().Product(), now, s.cfg.Mysqld, next),
+			"set mysql.mysqld")
 	}
 	if port := running["port"]; running["skip_networking"] != "ON" && port != fmt.Sprint(s.cfg.Port) {
 		in.lose("port", fmt.Sprintf("the server listens on port %s, but would listen on %d after a restart", port, s.cfg.Port), "set mysql.port")
 	}
-	if i := slices.IndexFunc(env, func(e string) bool { return strings.HasPrefix(e, "TZ=") }); i >= 0 && running["time_zone"] == "SYSTEM" && env[i] != "TZ="+os.Getenv("TZ") {
-		in.lose("time_zone", "the time zone comes from "+env[i]+" in the environment of mysqld", s.persistAdvice("SET PERSIST time_zone", "SET GLOBAL time_zone"))
+	if i := slices.IndexFunc(env, func(e string) bool { return strings.HasPrefix(e, "TZ=") }); i >= 0 &&
+		running["time_zone"] == "SYSTEM" && env[i] != "TZ="+os.Getenv("TZ") {
+		in.lose("time_zone", "the time zone comes from "+env[i]+" in the environment of mysqld",
+			s.persistAdvice("SET PERSIST time_zone", "SET GLOBAL time_zone"))
 	}
 	if !s.conn.flavor().ShowsChanges(running) {
 		return nil

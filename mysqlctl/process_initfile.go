@@ -36,7 +36,8 @@ func (s *StartOptions) writeInitFile(ctx context.Context, fl flavor.Flavor, fill
 		return "", err
 	}
 	statements := append([]string{flavor.SessionSetup(true), "SET SESSION sql_log_bin = 0"}, accountStatements(fl, s.cfg.Account)...)
-	_, err = f.WriteString(strings.Join(append(statements, copied...), ";\n") + ";\n" + s.inheritedStatements() + userStatements + s.files.refillScript(fl, fill))
+	_, err = f.WriteString(strings.Join(append(statements, copied...), ";\n") + ";\n" + s.inheritedStatements() + userStatements +
+		s.files.refillScript(fl, fill))
 	return file, errors.Join(err, f.Close())
 }
 

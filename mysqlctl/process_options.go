@@ -73,7 +73,8 @@ func (s *StartOptions) commandLine(fl flavor.Flavor, initFile string, w ownSetti
 		"--server-id="+strconv.FormatUint(uint64(w.ServerID), 10),
 	)
 	start := flavor.Startup{
-		Logs:          []string{"--log-bin=" + w.Binary.Base, "--log-bin-index=" + w.Binary.Index, "--relay-log=" + w.Relay.Base, "--relay-log-index=" + w.Relay.Index},
+		Logs: []string{"--log-bin=" + w.Binary.Base,
+			"--log-bin-index=" + w.Binary.Index, "--relay-log=" + w.Relay.Base, "--relay-log-index=" + w.Relay.Index},
 		Truncate:      truncate,
 		InitFile:      initFile,
 		SkipPersisted: len(s.files.persisted(false)) > 0,

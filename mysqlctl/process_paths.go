@@ -24,7 +24,8 @@ func InsideOptions(dataDir string) []string {
 	for _, name := range append(slices.Clip(engineDirOptions), "innodb_temp_tablespaces_dir") {
 		out = append(out, string(option.New(name, dataDir).Loose()))
 	}
-	return append(out, "--log-bin=binlog", "--log-bin-index=binlog.index", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index", "--init-file=/dev/null")
+	return append(out, "--log-bin=binlog",
+		"--log-bin-index=binlog.index", "--relay-log=relay-bin", "--relay-log-index=relay-bin.index", "--init-file=/dev/null")
 }
 
 // ExternalDataOption returns an option that puts data files outside the data directory, or "" if there is none.
@@ -34,7 +35,8 @@ func ExternalDataOption(ctx context.Context, c Config) (string, error) {
 		return "", err
 	}
 	for _, name := range engineDirOptions {
-		if dir := dirs.Text(name); filepath.IsAbs(dir) && !within(dir, c.DataDir) && !within(resolveLinks(dir), resolveLinks(c.DataDir)) || strings.HasPrefix(filepath.Clean(dir), "..") {
+		if dir := dirs.Text(name); filepath.IsAbs(dir) && !within(dir, c.DataDir) && !within(resolveLinks(dir), resolveLinks(c.DataDir)) ||
+			strings.HasPrefix(filepath.Clean(dir), "..") {
 			return name + "=" + dir, nil
 		}
 	}

@@ -55,12 +55,20 @@ func (s *Monitor) readFilters(of *conn.Pool) {
 	var found []Problem
 	for option, schemas := range map[string]string{"binlog-do-db": f.BinlogDoDB, "binlog-ignore-db": f.BinlogIgnoreDB} {
 		if schemas != "" && (option == "binlog-do-db" || namesData(schemas)) {
-			found = append(found, Problem{coded.CodeBinlogFilter, fmt.Sprintf("%s=%s keeps changes out of the binary log: their commits are not acknowledged by a replica, and the rows are on this host only. "+
-				"Remove the option from the configuration, restart mysqld, and rebuild the other members from this one (ha rebuild --node NODE --from THIS)", option, schemas)})
+			found = append(found,
+				Problem{coded.CodeBinlogFilter,
+					fmt.Sprintf("%s=%s keeps changes out of the binary log: "+
+						"their commits are not acknowledged by a replica, and the rows are on this host only. "+
+						"Remove the option from the configuration, restart mysqld, "+
+						"and rebuild the other members from this one (ha rebuild --node NODE --from THIS)",
+						option, schemas)})
 		}
 	}
 	if len(f.Applier) > 0 {
-		found = append(found, Problem{coded.CodeFilter, strings.Join(f.Applier, ", ") + " makes this server skip changes when it is a replica: remove the filter from the configuration and restart mysqld"})
+		found = append(found,
+			Problem{coded.CodeFilter,
+				strings.Join(f.Applier, ", ") +
+					" makes this server skip changes when it is a replica: remove the filter from the configuration and restart mysqld"})
 	}
 	slices.SortFunc(found, func(a, b Problem) int { return strings.Compare(a.Text, b.Text) })
 	s.filters.mu.Lock()

@@ -92,7 +92,15 @@ func listEvents(ctx context.Context, h eventHost, condition string) ([]scheduled
  FROM information_schema.EVENTS WHERE `+condition+" ORDER BY EVENT_SCHEMA, EVENT_NAME")
 	var events []scheduledEvent
 	for _, v := range rows {
-		e := scheduledEvent{eventName: eventName{v[0], v[1]}, definer: v[2], status: v[3], charset: v[4], collation: v[5], done: v[6] == "1", settled: v[9] == "1"}
+		e := scheduledEvent{
+			eventName: eventName{v[0], v[1]},
+			definer:   v[2],
+			status:    v[3],
+			charset:   v[4],
+			collation: v[5],
+			done:      v[6] == "1",
+			settled:   v[9] == "1",
+		}
 		e.created, _ = strconv.ParseInt(v[7], 10, 64)
 		e.altered, _ = strconv.ParseInt(v[8], 10, 64)
 		events = append(events, e)

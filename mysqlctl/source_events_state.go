@@ -13,8 +13,11 @@ import (
 // has each event's state and LAST_ALTERED. ha.event_off lists the disabled events, and is the only table
 // that agents of earlier releases use.
 const (
-	createEventState = "CREATE TABLE IF NOT EXISTS ha.event_state (db VARCHAR(64) NOT NULL, name VARCHAR(64) NOT NULL, enabled BOOL NOT NULL, altered BIGINT NOT NULL, settled BOOL NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin"
-	createEventOff   = "CREATE TABLE IF NOT EXISTS ha.event_off (db VARCHAR(64) NOT NULL, name VARCHAR(64) NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin"
+	createEventState = "CREATE TABLE IF NOT EXISTS ha.event_state (db VARCHAR(64) NOT NULL, name VARCHAR(64) NOT NULL, " +
+		"enabled BOOL NOT NULL, altered BIGINT NOT NULL, settled BOOL NOT NULL, PRIMARY KEY (db, " +
+		"name)) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin"
+	createEventOff = "CREATE TABLE IF NOT EXISTS ha.event_off (db VARCHAR(64) NOT NULL, name VARCHAR(64) NOT NULL, PRIMARY KEY (db, " +
+		"name)) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin"
 )
 
 type eventRecord struct {
@@ -46,7 +49,8 @@ func (n eventRecords) stateOf(e scheduledEvent) (enabled, known bool) {
 
 func (s *Events) readEventRecords(ctx context.Context) (eventRecords, error) {
 	n := eventRecords{states: make(map[eventName]eventRecord), off: make(map[eventName]bool)}
-	tables, err := s.conn.textRows(ctx, "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'ha' AND TABLE_NAME IN ('barrier', 'event_off', 'event_state')")
+	tables, err := s.conn.textRows(ctx,
+		"SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'ha' AND TABLE_NAME IN ('barrier', 'event_off', 'event_state')")
 	if err != nil {
 		return n, err
 	}
@@ -137,7 +141,8 @@ func (n eventRecords) update(events []scheduledEvent) (statements []string) {
 		if !n.hasState {
 			statements, n.hasState = append(statements, createEventState), true
 		}
-		statements = append(statements, fmt.Sprintf("REPLACE INTO ha.event_state VALUES (%s, %t, %d, %t)", values(e.eventName), now.enabled, now.altered, now.settled))
+		statements = append(statements,
+			fmt.Sprintf("REPLACE INTO ha.event_state VALUES (%s, %t, %d, %t)", values(e.eventName), now.enabled, now.altered, now.settled))
 	}
 	for e := range n.off {
 		if !present[e] {

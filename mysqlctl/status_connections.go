@@ -14,7 +14,8 @@ type ConnectionUse struct {
 
 // ConnectionUse reads how close the server is to refusing clients.
 func (s *Monitor) ConnectionUse(ctx context.Context) (ConnectionUse, error) {
-	counters, err := flavor.Querier(s.conn.read).Pairs(ctx, "SHOW GLOBAL STATUS WHERE Variable_name IN ('Threads_connected', 'Connection_errors_max_connections')")
+	counters, err := flavor.Querier(s.conn.read).Pairs(ctx,
+		"SHOW GLOBAL STATUS WHERE Variable_name IN ('Threads_connected', 'Connection_errors_max_connections')")
 	if err != nil {
 		return ConnectionUse{}, err
 	}

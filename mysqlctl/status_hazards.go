@@ -107,7 +107,8 @@ func (s *Monitor) missingPrivileges(ctx context.Context, fl flavor.Flavor) ([]Pr
 	const agents = "ha_agent"
 	ctx, cancel := context.WithTimeout(ctx, flavor.DiagnosticTimeout)
 	defer cancel()
-	have, err := flavor.Column[string](ctx, s.conn.read, "SELECT PRIVILEGE_TYPE FROM information_schema.USER_PRIVILEGES WHERE GRANTEE = ?", "'"+agents+"'@'localhost'")
+	have, err := flavor.Column[string](ctx,
+		s.conn.read, "SELECT PRIVILEGE_TYPE FROM information_schema.USER_PRIVILEGES WHERE GRANTEE = ?", "'"+agents+"'@'localhost'")
 	if err != nil || len(have) == 0 { // no agent has run on this server
 		return nil, err
 	}
@@ -124,7 +125,8 @@ func (s *Monitor) missingPrivileges(ctx context.Context, fl flavor.Flavor) ([]Pr
 	if len(lacks) == 0 {
 		return nil, nil
 	}
-	return []Problem{{coded.CodePrivileges, "the agent's account " + agents + "@localhost lacks " + listed(lacks) + ": operations that need them fail, including failover"}}, nil
+	return []Problem{{coded.CodePrivileges,
+		"the agent's account " + agents + "@localhost lacks " + listed(lacks) + ": operations that need them fail, including failover"}}, nil
 }
 
 // sharedID returns a problem if this server has the same server_id as its source or one of its replicas,
@@ -153,7 +155,9 @@ func (s *Monitor) certificate(ctx context.Context, fl flavor.Flavor) ([]Problem,
 	if err != nil || end.IsZero() || time.Until(end) > certificateLeft {
 		return nil, err
 	}
-	return []Problem{{coded.CodeCertificate, "mysqld's certificate expires on " + end.Format(time.DateOnly) + ": after that date, replicas and clients that verify the certificate cannot connect"}}, nil
+	return []Problem{{coded.CodeCertificate,
+		"mysqld's certificate expires on " + end.Format(time.DateOnly) +
+			": after that date, replicas and clients that verify the certificate cannot connect"}}, nil
 }
 
 // connectionHazards reports a max_connections that may be too low for the replicas.
@@ -162,7 +166,9 @@ func (s *Monitor) connectionHazards(ctx context.Context, _ flavor.Flavor) ([]Pro
 	if n, _ := strconv.Atoi(values["max_connections"]); err != nil || n >= fewConnections {
 		return nil, err
 	}
-	return []Problem{{coded.CodeConnections, fmt.Sprintf("max_connections is %s: the agent and five replicas may need %d connections, in addition to those of the applications", values["max_connections"], fewConnections)}}, nil
+	return []Problem{{coded.CodeConnections,
+		fmt.Sprintf("max_connections is %s: the agent and five replicas may need %d connections, in addition to those of the applications",
+			values["max_connections"], fewConnections)}}, nil
 }
 
 // localLogins reports the connected clients whose accounts are bound to this host, apart from those of administrators.
@@ -173,7 +179,8 @@ func (s *Monitor) localLogins(ctx context.Context, _ flavor.Flavor) ([]Problem, 
 	if len(users) == 0 {
 		return nil, err
 	}
-	return []Problem{{coded.CodeLocalLogin, listed(users) + ": connected with an account that is bound to this host, and cannot write once another is the primary"}}, err
+	return []Problem{{coded.CodeLocalLogin,
+		listed(users) + ": connected with an account that is bound to this host, and cannot write once another is the primary"}}, err
 }
 
 // Globals reads the named global variables, which must exist in every supported MySQL version.

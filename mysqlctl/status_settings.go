@@ -24,25 +24,41 @@ var checks = []check{
 	{coded.CodeGTIDOff, "enforce_gtid_consistency", "", []string{"ON"}, "some statements are not safe with GTIDs"},
 	{coded.CodeGTIDOff, strictMode, "", []string{"ON"}, "a session can log a GTID out of order. Run SET GLOBAL gtid_strict_mode=ON"},
 	{coded.CodeBinlogOff, "log_bin", "", []string{"ON"}, "this server cannot become the primary"},
-	{coded.CodeBinlogOff, "log_replica_updates", "log_slave_updates", []string{"ON"}, "as a primary, this server could not send replicas the transactions that it has applied"},
+	{coded.CodeBinlogOff, "log_replica_updates",
+		"log_slave_updates", []string{"ON"}, "as a primary, this server could not send replicas the transactions that it has applied"},
 	{coded.CodeBinlogFormat, "binlog_format", "", []string{"ROW"}, "replicas may end up with different rows"},
 	{coded.CodeSyncBinlog, "sync_binlog", "", []string{"1"}, "a power loss can lose acknowledged commits"},
 	{coded.CodeFlushLog, "innodb_flush_log_at_trx_commit", "", []string{"1"}, "a power loss can lose acknowledged commits"},
 	{coded.CodeDoublewrite, "innodb_doublewrite", "", []string{"ON", "DETECT_AND_RECOVER"}, "a power loss may leave partially written pages"},
 	{coded.CodeSyncRelay, "sync_relay_log", "", []string{"1"}, "a power loss can lose transactions that this replica has acknowledged"},
 	{coded.CodeRelayRecovery, "relay_log_recovery", "", []string{"OFF"}, "a restart discards transactions that this replica has acknowledged"},
-	{coded.CodeCommitOrder, "replica_preserve_commit_order", "slave_preserve_commit_order", []string{"ON"}, "gtid_executed has gaps while this replica applies transactions"},
+	{coded.CodeCommitOrder, "replica_preserve_commit_order",
+		"slave_preserve_commit_order", []string{"ON"}, "gtid_executed has gaps while this replica applies transactions"},
 	{coded.CodeOfflineMode, "offline_mode", "", []string{"OFF"}, "replicas and applications cannot connect"},
 	{coded.CodeRefusesWrites, "transaction_read_only", "tx_read_only", []string{"OFF"}, "new sessions cannot write"},
 	{coded.CodeRefusesWrites, "innodb_force_recovery", "", []string{"0"}, "InnoDB refuses changes to rows"},
-	{coded.CodeWaitPoint, "rpl_semi_sync_source_wait_point", "rpl_semi_sync_master_wait_point", []string{"AFTER_SYNC"}, "other sessions can read rows that no replica has received"},
-	{coded.CodeSkipErrors, "replica_skip_errors", "slave_skip_errors", []string{"OFF"}, "changes that cannot be applied are skipped silently. Remove the option from the configuration, restart mysqld, and check for differences with ha verify --data"},
-	{coded.CodeExecMode, "replica_exec_mode", "slave_exec_mode", []string{"STRICT"}, "changes to missing rows are skipped silently. Run SET GLOBAL replica_exec_mode=STRICT, make the same change in the configuration, and check for differences with ha verify --data"},
-	{coded.CodeFilter, "replicate_events_marked_for_skip", "", []string{"REPLICATE"}, "as a replica, this server acknowledges and drops the changes of sessions with skip_replication. Remove the option from the configuration, restart mysqld, and check for differences with ha verify --data"},
-	{coded.CodeExecMode, "secure_timestamp", "", []string{"NO", "SUPER", "REPLICATION"}, "as a replica, this server uses its own clock in replicated statements. Set it to REPLICATION in the configuration, restart mysqld, and check for differences with ha verify --data"},
-	{coded.CodeExecMode, "enforce_storage_engine", "", []string{"InnoDB", ""}, "as a replica, this server creates tables with another engine than the primary. Remove the option from the configuration, restart mysqld, and check for differences with ha verify --data"},
-	{coded.CodeBinlogError, "binlog_error_action", "", []string{"ABORT_SERVER"}, "if the binary log cannot be written, mysqld continues without it and replicas receive nothing. Run SET GLOBAL binlog_error_action=ABORT_SERVER, and make the same change in the configuration"},
-	{coded.CodeWaitNoReplica, "rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave", []string{"ON"}, "commits stop waiting for acknowledgements when replicas disconnect"},
+	{coded.CodeWaitPoint, "rpl_semi_sync_source_wait_point",
+		"rpl_semi_sync_master_wait_point", []string{"AFTER_SYNC"}, "other sessions can read rows that no replica has received"},
+	{coded.CodeSkipErrors, "replica_skip_errors", "slave_skip_errors", []string{"OFF"},
+		"changes that cannot be applied are skipped silently. " +
+			"Remove the option from the configuration, restart mysqld, and check for differences with ha verify --data"},
+	{coded.CodeExecMode, "replica_exec_mode", "slave_exec_mode", []string{"STRICT"},
+		"changes to missing rows are skipped silently. " +
+			"Run SET GLOBAL replica_exec_mode=STRICT, make the same change in the configuration, and check for differences with ha verify --data"},
+	{coded.CodeFilter, "replicate_events_marked_for_skip", "", []string{"REPLICATE"},
+		"as a replica, this server acknowledges and drops the changes of sessions with skip_replication. " +
+			"Remove the option from the configuration, restart mysqld, and check for differences with ha verify --data"},
+	{coded.CodeExecMode, "secure_timestamp", "", []string{"NO", "SUPER", "REPLICATION"},
+		"as a replica, this server uses its own clock in replicated statements. " +
+			"Set it to REPLICATION in the configuration, restart mysqld, and check for differences with ha verify --data"},
+	{coded.CodeExecMode, "enforce_storage_engine", "", []string{"InnoDB", ""},
+		"as a replica, this server creates tables with another engine than the primary. " +
+			"Remove the option from the configuration, restart mysqld, and check for differences with ha verify --data"},
+	{coded.CodeBinlogError, "binlog_error_action", "", []string{"ABORT_SERVER"},
+		"if the binary log cannot be written, mysqld continues without it and replicas receive nothing. " +
+			"Run SET GLOBAL binlog_error_action=ABORT_SERVER, and make the same change in the configuration"},
+	{coded.CodeWaitNoReplica, "rpl_semi_sync_source_wait_no_replica",
+		"rpl_semi_sync_master_wait_no_slave", []string{"ON"}, "commits stop waiting for acknowledgements when replicas disconnect"},
 }
 
 // checkedNames lists the system variables that Status reads.

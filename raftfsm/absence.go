@@ -67,7 +67,8 @@ func (d *judge) checkStop(m Member) Refusal {
 	case d.s.Policy.Availability == Strict:
 		no = needed("too few replicas acknowledge commits while %s is down: writes wait until it is back", m.Name)
 	case left == 0:
-		no = needed("no replica acknowledges commits while %s is down: writes pause briefly and are then asynchronous, so a failure of the primary could lose rows", m.Name)
+		no = needed("no replica acknowledges commits while %s is down: "+
+			"writes pause briefly and are then asynchronous, so a failure of the primary could lose rows", m.Name)
 	default:
 		no = needed("only %d of the %d required replicas acknowledge commits while %s is down", left, wanted, m.Name)
 	}
@@ -87,7 +88,8 @@ func (d *judge) checkMaintenance(m Member) Refusal {
 	case d.s.Rebuilding(m.ID) || d.s.RebuildRequested(m.ID):
 		return m.refusal(coded.CodeRebuilding, "is being rebuilt")
 	case d.s.Policy.Availability == Strict && d.s.KPolicy() > 0 && acks == 0:
-		return needed("no replica would acknowledge commits without %s, and availability is strict; to accept that, run `ha config set availability=available`", m.Name)
+		return needed("no replica would acknowledge commits without %s, and availability is strict; "+
+			"to accept that, run `ha config set availability=available`", m.Name)
 	}
 	no := d.checkLeavesAckSet(m, min(d.s.K, acks), "commits need acknowledgements from "+m.Name)
 	if no.Code != "" { // a maintenance can be recorded in advance, and begins whenever the member is replaced
@@ -125,7 +127,8 @@ func (d *judge) checkQuorumWithout(m Member) Refusal {
 	if 2*up > len(voters) {
 		return Refusal{}
 	}
-	return needed("without %s only %d of the remaining %d voting agents (%s) would answer: the cluster would lose its quorum; start the unreachable agents, or remove them first",
+	return needed("without %s only %d of the remaining %d voting agents (%s) would answer: the cluster would lose its quorum; "+
+		"start the unreachable agents, or remove them first",
 		m.Name, up, len(voters), strings.Join(d.s.Names(voters), ", "))
 }
 

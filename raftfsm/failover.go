@@ -71,7 +71,8 @@ func (d failoverPlanner) closeEpoch() {
 	}
 	cands := d.candidates(f, required, lossy)
 	if wait := d.waitForPrimary(f, cands); wait > 0 {
-		d.explain("epoch %d is closed; the best candidate, %s, has a defect, so the failover waits for the old primary %s", d.s.Epoch, cands[0].m.Name, d.name(d.s.Primary))
+		d.explain("epoch %d is closed; the best candidate, %s, has a defect, so the failover waits for the old primary %s",
+			d.s.Epoch, cands[0].m.Name, d.name(d.s.Primary))
 		d.recheck(min(wait, retryStep))
 		return
 	}

@@ -93,7 +93,9 @@ func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
 		allowed := slices.Clone(f)
 		allowed[i].m.NoPromote = false
 		if slices.Contains(ids(d.failover.candidates(allowed, required, false)), x.m.ID) {
-			remedies = append(remedies, "allow the promotion of "+x.m.Name+", which has or can fetch every acknowledged transaction: remove no_promote from its configuration and restart its agent")
+			remedies = append(remedies,
+				"allow the promotion of "+x.m.Name+
+					", which has or can fetch every acknowledged transaction: remove no_promote from its configuration and restart its agent")
 		}
 	}
 	out.Closed, out.Why = true, strings.Join(reasons, "; ")

@@ -14,7 +14,10 @@ func PlanFailover(s *State, v *View, to NodeID, allowLoss bool) (Request, Refusa
 	m, member := s.Member(to)
 	switch {
 	case s.Primary == "" && !(s.cutsOver() && allowLoss):
-		return Request{}, Refusal{Code: coded.CodeNotSettled, Text: "the cluster has no primary to replace: it is still starting, or replicates from an external source"}
+		return Request{}, Refusal{
+			Code: coded.CodeNotSettled,
+			Text: "the cluster has no primary to replace: it is still starting, or replicates from an external source",
+		}
 	case to != "" && (!member || m.Witness):
 		return Request{}, Refusal{Code: coded.CodeNoData, Text: string(to) + " is not a member with a mysqld"}
 	case to == s.Primary && to != "":
@@ -27,8 +30,11 @@ func PlanFailover(s *State, v *View, to NodeID, allowLoss bool) (Request, Refusa
 	case s.Request != nil && !(allowLoss && s.Phase == PhaseRevoke):
 		return Request{}, Refusal{Code: coded.CodeInProgress, Text: "a " + string(s.Request.Kind) + " is under way"}
 	case !allowLoss && !d.closable() && !d.fresh(v.Node(s.Primary)):
-		return Request{}, Refusal{Code: coded.CodeCannotClose, Text: "epoch " + fmt.Sprint(s.Epoch) + " cannot be closed: acknowledged rows may be on hosts that do not answer; start " +
-			d.failover.neededToClose(d.liveAckers()) + ", or accept their loss"}
+		return Request{}, Refusal{
+			Code: coded.CodeCannotClose,
+			Text: "epoch " + fmt.Sprint(s.Epoch) + " cannot be closed: acknowledged rows may be on hosts that do not answer; start " +
+				d.failover.neededToClose(d.liveAckers()) + ", or accept their loss",
+		}
 	case !slices.ContainsFunc(s.DataMembers(), func(m Member) bool { return m.ID != s.Primary && d.fresh(v.Node(m.ID)) }):
 		return Request{}, Refusal{Code: coded.CodeNoCandidate, Text: "no replica that could be promoted is reachable"}
 	}
@@ -36,7 +42,10 @@ func PlanFailover(s *State, v *View, to NodeID, allowLoss bool) (Request, Refusa
 		return Request{}, Refusal{Code: refusal.Code, Text: refusal.Text + "; --allow-data-loss promotes it anyway"}
 	}
 	if empty := d.failover.emptyCandidates(); to == "" && allowLoss && len(empty) > 0 {
-		return Request{}, Refusal{Code: coded.CodeNoCandidate, Text: "all other reachable members are empty (" + names(s, empty) + "): name one of them to start over without data"}
+		return Request{}, Refusal{
+			Code: coded.CodeNoCandidate,
+			Text: "all other reachable members are empty (" + names(s, empty) + "): name one of them to start over without data",
+		}
 	}
 	return Request{Kind: RequestFailover, Target: to, AllowLoss: allowLoss}, Refusal{}
 }

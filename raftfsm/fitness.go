@@ -190,7 +190,9 @@ func (d *judge) fitToPromote(m Member) Refusal {
 	}
 	n := d.v.Node(m.ID)
 	if o := d.olderMember(m.ID, memberIDs(d.s.DataMembers())); o != "" {
-		return m.refusal(coded.CodeNewer, "runs "+d.s.Flavor.Name()+" "+n.Report.Version+", so "+d.name(o)+", which runs the older "+d.v.Node(o).Report.Version+", could not replicate from it")
+		return m.refusal(coded.CodeNewer,
+			"runs "+d.s.Flavor.Name()+" "+n.Report.Version+", so "+d.name(o)+", which runs the older "+d.v.Node(o).Report.Version+
+				", could not replicate from it")
 	}
 	if m.ID == d.s.Primary || !d.running(d.v.Node(d.s.Primary)) {
 		return Refusal{}
@@ -295,11 +297,16 @@ func (d *judge) fitToOverwrite(m Member) Refusal {
 	case r.Mysqld != MysqldRunning && (d.lossyEpoch(m.ServerUUID) || d.hadLoss()): // mysqld may have committed more rows after the member's last report
 		return m.refusal(coded.CodeNeeded, "may hold the last copy of acknowledged rows: its data cannot be removed before the rebuild")
 	case !errant.IsEmpty():
-		return m.refusal(coded.CodeErrant, "holds transactions that no other member has ("+d.forDisplay(errant, p, d.v.Node(m.ID)).String()+"): a normal rebuild retains them, but an in-place rebuild would lose them")
+		return m.refusal(coded.CodeErrant,
+			"holds transactions that no other member has ("+d.forDisplay(errant, p, d.v.Node(m.ID)).String()+
+				"): a normal rebuild retains them, but an in-place rebuild would lose them")
 	case HasProblem(r, coded.CodeUnverified):
-		return m.refusal(coded.CodeUnverified, "has data that are not proven to match the primary's: a normal rebuild retains them, but an in-place rebuild would lose them")
+		return m.refusal(coded.CodeUnverified,
+			"has data that are not proven to match the primary's: a normal rebuild retains them, but an in-place rebuild would lose them")
 	case d.hasUnloggedTables() && !d.s.Outdated(m.ID):
-		return m.refusal(coded.CodeUnlogged, "may have the only copy of tables that were never replicated (ha status lists them): a normal rebuild retains them, but an in-place rebuild would lose them")
+		return m.refusal(coded.CodeUnlogged,
+			"may have the only copy of tables that were never replicated (ha status lists them): "+
+				"a normal rebuild retains them, but an in-place rebuild would lose them")
 	}
 	for _, o := range d.s.DataMembers() {
 		if o.ID != m.ID && o.ID != d.s.Primary && d.fitness(o.ID, UseDonate).Code == "" {

@@ -81,7 +81,8 @@ func (d *judge) defect(id NodeID, use Use) (worst Refusal, g grade) {
 	// The primary's data are correct by definition, unless the cluster replicates from an external source.
 	reference := id == d.s.Primary && d.s.External == nil
 	if owner := d.clonedIdentity(id); owner != "" {
-		found(incomplete[use], coded.CodeSameID, "has the same server identity (auto.cnf) as "+d.name(owner)+", so both would give the same GTIDs to different transactions")
+		found(incomplete[use], coded.CodeSameID,
+			"has the same server identity (auto.cnf) as "+d.name(owner)+", so both would give the same GTIDs to different transactions")
 	}
 	if r != nil {
 		for _, problem := range r.Problems {

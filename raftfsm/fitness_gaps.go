@@ -138,7 +138,8 @@ func (d *judge) describeGap(g Gap) (code, text string) {
 	case GapAhead:
 		return coded.CodeUnlogged, "may have rows that the primary lacks: " + g.Text + ". Copy those that are needed to the primary, then run: " + rebuild
 	case GapCompared:
-		return coded.CodeUnverified, "does not have the primary's data: " + g.Text + ". Repair it and run `ha verify --data` again, or rebuild it with: " + rebuild
+		return coded.CodeUnverified, "does not have the primary's data: " + g.Text +
+			". Repair it and run `ha verify --data` again, or rebuild it with: " + rebuild
 	}
 	return coded.CodeUnlogged, "lacks data that were written without the binary log (sql_log_bin=0): " + g.Text + ". Copy them with: " + rebuild
 }

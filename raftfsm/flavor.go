@@ -63,7 +63,9 @@ func (s *State) checkPolicy(f Flavor, p Policy) error {
 		errs = append(errs, fmt.Errorf("acks: %s cannot wait for more than one acknowledgement; use 0, 1 or half", f.Name()))
 	}
 	if !s.agentsCanAck(f) && p.AcksBy != "" && p.AcksBy != AcksByMysqld {
-		errs = append(errs, fmt.Errorf("acks_by: agents can acknowledge the commits of %s only when all of them run release 0.4.0 or later; upgrade them, or use %s", f.Name(), AcksByMysqld))
+		errs = append(errs,
+			fmt.Errorf("acks_by: agents can acknowledge the commits of %s only when all of them run release 0.4.0 or later; upgrade them, or use %s",
+				f.Name(), AcksByMysqld))
 	}
 	if f.NoCompression && p.CompressLog {
 		errs = append(errs, fmt.Errorf("compress_log: %s cannot compress the transactions in its binary log; use false", f.Name()))
@@ -76,8 +78,9 @@ func (s *State) CheckServer(name string, f Flavor) Refusal {
 	if s.Founder == "" || f.Product == s.Flavor.Product {
 		return Refusal{}
 	}
-	return Member{Name: name}.refusal(coded.CodeOtherFlavor, fmt.Sprintf("has %s installed, but the cluster runs %s: install %[2]s there, or name its server in mysql.mysqld",
-		f.Name(), s.Flavor.Name()))
+	return Member{Name: name}.refusal(coded.CodeOtherFlavor,
+		fmt.Sprintf("has %s installed, but the cluster runs %s: install %[2]s there, or name its server in mysql.mysqld",
+			f.Name(), s.Flavor.Name()))
 }
 
 // CheckFlavor returns why a node may not join the cluster because of its flavor f or its role. If the node is the first

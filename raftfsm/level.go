@@ -52,7 +52,17 @@ const levelStablePeriod = 10 * time.Second
 
 // kindLevels gives the feature level of each kind of command that was added after the first release. CmdLevel is
 // not listed, because it has to be committed before the level that it enables.
-var kindLevels = map[Kind]int{CmdExternal: levelExternal, CmdCutover: levelExternal, CmdHandBack: levelExternal, CmdMaintain: levelMaintenance, CmdSharedRecord: levelRecords, CmdBreak: levelBreaks, CmdGaps: levelBreaks, CmdFinal: levelFinal, CmdRollback: LevelBackups}
+var kindLevels = map[Kind]int{
+	CmdExternal:     levelExternal,
+	CmdCutover:      levelExternal,
+	CmdHandBack:     levelExternal,
+	CmdMaintain:     levelMaintenance,
+	CmdSharedRecord: levelRecords,
+	CmdBreak:        levelBreaks,
+	CmdGaps:         levelBreaks,
+	CmdFinal:        levelFinal,
+	CmdRollback:     LevelBackups,
+}
 
 // At reports whether the cluster has enabled the given feature level.
 func (s *State) At(level int) bool { return max(s.Level, levelFirst) >= level }

@@ -203,7 +203,14 @@ func (obs *Observations) View(s *State, servers []RaftServer) View {
 	obs.Alive(obs.self)
 	obs.history.setPrimary(s.Primary, s.PrimaryUUID)
 	obs.deadAfter, obs.slowdown = s.Policy.DeadAfter, obs.commonSlowdown(s)
-	v := View{Self: obs.self, Servers: servers, Slowdown: obs.slowdown, Leading: obs.clock, PhaseAge: obs.clock - obs.phaseSince, RequestAge: obs.active - obs.requestSince}
+	v := View{
+		Self:       obs.self,
+		Servers:    servers,
+		Slowdown:   obs.slowdown,
+		Leading:    obs.clock,
+		PhaseAge:   obs.clock - obs.phaseSince,
+		RequestAge: obs.active - obs.requestSince,
+	}
 	v.Nodes = make([]NodeView, 0, len(s.Members))
 	for _, m := range s.Members {
 		if n := obs.node(m.ID); n.failed != m.RebuildsFailed {

@@ -87,7 +87,10 @@ func planRebuild(s *State, v *View, req RebuildRequest) (RebuildRequest, []Donor
 	case cands[0].refusal.Code != "":
 		return req, lines, noDonorRefusal(cands)
 	case len(s.Rebuilds) >= s.Policy.rebuildCap():
-		return req, lines, Refusal{Code: coded.CodeDonorBusy, Text: fmt.Sprintf("the limit of concurrent rebuilds is reached (max_rebuilds): %d in progress", len(s.Rebuilds))}
+		return req, lines, Refusal{
+			Code: coded.CodeDonorBusy,
+			Text: fmt.Sprintf("the limit of concurrent rebuilds is reached (max_rebuilds): %d in progress", len(s.Rebuilds)),
+		}
 	}
 	return req, lines, Refusal{}
 }
@@ -125,7 +128,8 @@ func (d rebuildPlanner) checkRecipient(req RebuildRequest) Refusal {
 	case d.otherFlavor(m.ID):
 		return d.fitness(m.ID, UseReplace)
 	case HasProblem(n.Report, coded.CodeKeptDown):
-		return refuse(coded.CodeKeptDown, "keeps its mysqld down, but a rebuild has to start it: run `ha mysqld start "+m.Name+"` first, even if that start fails")
+		return refuse(coded.CodeKeptDown,
+			"keeps its mysqld down, but a rebuild has to start it: run `ha mysqld start "+m.Name+"` first, even if that start fails")
 	case n.Report.Mysqld == MysqldHung:
 		return refuse(coded.CodeSilent, "has a hung mysqld that may acknowledge commits when it resumes: kill it first")
 	case d.isCopySource(m.ID):
@@ -162,7 +166,8 @@ func (d rebuildPlanner) handleRequest(n *NodeView, m Member) bool {
 		d.explainFor(m.ID, "is waiting to be rebuilt, but is still needed in the ack set")
 		return false // removeAcker takes the member out of the ack set as soon as possible
 	}
-	if req.InPlace && (m.RebuildsFailed == 0 || n.Report.Mysqld == MysqldRunning) { // after a failed in-place attempt, the old data are already gone and need no check
+	// After a failed in-place attempt, the old data are already gone and need no check.
+	if req.InPlace && (m.RebuildsFailed == 0 || n.Report.Mysqld == MysqldRunning) {
 		if refusal := d.fitness(m.ID, UseOverwrite); refusal.Code == coded.CodeErrant {
 			d.endRebuild(m.ID, refusal.Text)
 			return true
@@ -258,7 +263,15 @@ func (d rebuildPlanner) run(lease Rebuild, n *NodeView, m Member) {
 	if last := n.lastOrder(OpRebuild); last != nil && last.Order.Lease == lease.Index {
 		floor = last.Order.Keep // keep the original requirement, because a later primary may have transactions that the copy lacks
 	}
-	d.ensure(Order{To: m.ID, Op: OpRebuild, Lease: lease.Index, Copying: lease.Copying, Keep: floor, Unlogged: d.hasUnloggedTables() || d.s.Outdated(m.ID), Source: d.sourceFor(donor, m)})
+	d.ensure(Order{
+		To:       m.ID,
+		Op:       OpRebuild,
+		Lease:    lease.Index,
+		Copying:  lease.Copying,
+		Keep:     floor,
+		Unlogged: d.hasUnloggedTables() || d.s.Outdated(m.ID),
+		Source:   d.sourceFor(donor, m),
+	})
 	d.endIfOrderFailed(lease, n, OpRebuild)
 }
 

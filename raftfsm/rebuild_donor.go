@@ -90,7 +90,10 @@ func (d rebuildPlanner) checkDonor(rec, m Member, req RebuildRequest) Refusal {
 		return Refusal{Code: coded.CodeNoEngine, Text: fmt.Sprintf("%s cannot copy these tables of %s: %s", e.Engine, m.Name, e.SkippedTables)}
 	}
 	if why != "" {
-		return Refusal{Code: coded.CodeVersion, Text: fmt.Sprintf("%s runs %s %s and %s %s: %s", m.Name, d.s.Flavor.Name(), from.Version, rec.Name, to.Version, why)}
+		return Refusal{
+			Code: coded.CodeVersion,
+			Text: fmt.Sprintf("%s runs %s %s and %s %s: %s", m.Name, d.s.Flavor.Name(), from.Version, rec.Name, to.Version, why),
+		}
 	}
 	free := to.DiskFree
 	if req.InPlace {

@@ -117,7 +117,10 @@ const notClonedAdvice = ". Convert them to InnoDB (ALTER TABLE … ENGINE=InnoDB
 func checkCloneComplete(m Member, r *Report) Refusal {
 	for _, e := range r.Engines {
 		if e.Engine == EngineClone && e.SkippedTables != "" {
-			return Refusal{Code: coded.CodeNotCloned, Text: fmt.Sprintf("CLONE copies InnoDB only, and would leave these tables of %s without their rows: %s", m.Name, e.SkippedTables)}
+			return Refusal{
+				Code: coded.CodeNotCloned,
+				Text: fmt.Sprintf("CLONE copies InnoDB only, and would leave these tables of %s without their rows: %s", m.Name, e.SkippedTables),
+			}
 		}
 	}
 	return Refusal{}

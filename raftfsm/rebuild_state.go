@@ -122,7 +122,17 @@ func (s mutation) cancelRebuild(c Command) string {
 	if leased {
 		s.dropRebuild(c.Node)
 	}
-	s.recordResult(RebuildResult{Recipient: c.Node, Donor: r.Donor, Index: r.Index, Request: max(req.Index, r.Request), Canceled: true, InPlace: r.InPlace, Err: c.Why, From: r.At, At: c.At})
+	s.recordResult(RebuildResult{
+		Recipient: c.Node,
+		Donor:     r.Donor,
+		Index:     r.Index,
+		Request:   max(req.Index, r.Request),
+		Canceled:  true,
+		InPlace:   r.InPlace,
+		Err:       c.Why,
+		From:      r.At,
+		At:        c.At,
+	})
 	failed := maxRebuildAttempts
 	if s.IsAcker(c.Node) && s.At(levelCodes) {
 		failed = 0 // no copy has started: the node is healthy, and may be rebuilt automatically later
@@ -200,7 +210,17 @@ func (s mutation) endRebuild(c Command) string {
 		}
 		return ""
 	}
-	s.recordResult(RebuildResult{Recipient: c.Node, Donor: r.Donor, Index: r.Index, Request: r.Request, OK: c.Why == "", InPlace: r.InPlace, Err: c.Why, From: r.At, At: c.At})
+	s.recordResult(RebuildResult{
+		Recipient: c.Node,
+		Donor:     r.Donor,
+		Index:     r.Index,
+		Request:   r.Request,
+		OK:        c.Why == "",
+		InPlace:   r.InPlace,
+		Err:       c.Why,
+		From:      r.At,
+		At:        c.At,
+	})
 	return ""
 }
 

@@ -25,7 +25,10 @@ func PlanSwitchover(s *State, v *View, to NodeID) (Request, Refusal) {
 	d := newDecider(s, v)
 	switch {
 	case s.Phase != PhaseSettled:
-		return Request{}, Refusal{Code: coded.CodeNotSettled, Text: "a switchover needs a working primary, but the cluster has no primary or is changing its primary"}
+		return Request{}, Refusal{
+			Code: coded.CodeNotSettled,
+			Text: "a switchover needs a working primary, but the cluster has no primary or is changing its primary",
+		}
 	case to == s.Primary:
 		return Request{}, Refusal{Code: coded.CodeAlready, Text: s.Name(to) + " is the primary already"}
 	case s.Request != nil:
@@ -61,7 +64,10 @@ func (d switchoverPlanner) bestTarget() (NodeID, Refusal) {
 		fit = append(fit, m)
 	}
 	if len(fit) == 0 {
-		return "", Refusal{Code: coded.CodeNoCandidate, Text: "no member can take over: " + cmp.Or(strings.Join(why, "; "), "there is no other member with a mysqld")}
+		return "", Refusal{
+			Code: coded.CodeNoCandidate,
+			Text: "no member can take over: " + cmp.Or(strings.Join(why, "; "), "there is no other member with a mysqld"),
+		}
 	}
 	p, _ := d.s.Member(d.s.Primary)
 	behind := func(m Member) uint64 {
@@ -75,7 +81,8 @@ func (d switchoverPlanner) bestTarget() (NodeID, Refusal) {
 			trueFirst(acknowledges(a), acknowledges(b)), trueFirst(receives(a), receives(b)),
 			cmp.Compare(d.s.Policy.PrimaryZones.Rank(a.Zone), d.s.Policy.PrimaryZones.Rank(b.Zone)), cmp.Compare(b.Priority, a.Priority),
 			trueFirst(d.keepsUp(a.ID), d.keepsUp(b.ID)), trueFirst(a.Zone == p.Zone, b.Zone == p.Zone),
-			cmp.Compare(d.strandedBy(a.ID), d.strandedBy(b.ID)), cmp.Compare(behind(a), behind(b)), cmp.Compare(d.purgedCount(a.ID), d.purgedCount(b.ID)), strings.Compare(a.Name, b.Name))
+			cmp.Compare(d.strandedBy(a.ID), d.strandedBy(b.ID)),
+			cmp.Compare(behind(a), behind(b)), cmp.Compare(d.purgedCount(a.ID), d.purgedCount(b.ID)), strings.Compare(a.Name, b.Name))
 	}).ID, Refusal{}
 }
 

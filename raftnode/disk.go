@@ -132,7 +132,8 @@ func (d *disk) setFull(err error) {
 	d.mu.Unlock()
 	switch {
 	case was == nil && err != nil:
-		d.log.Warn("the disk of the Raft store is full: this node will not lead, and stops voting when a write fails", "code", coded.CodeRaftDisk, "dir", d.dir, "err", err)
+		d.log.Warn("the disk of the Raft store is full: this node will not lead, and stops voting when a write fails",
+			"code", coded.CodeRaftDisk, "dir", d.dir, "err", err)
 	case was != nil && err == nil:
 		d.log.Info("the disk of the Raft store has room again", "code", coded.CodeRaftDisk, "dir", d.dir)
 	}

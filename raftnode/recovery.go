@@ -21,7 +21,8 @@ type FormedFSM interface {
 }
 
 // errPromiseExpired means that this node's reservation to recover the group expired while it queried the surviving nodes.
-var errPromiseExpired = fmt.Errorf("querying the other nodes took longer than %s, so another node may have started to recover the Raft group meanwhile", PromiseDuration)
+var errPromiseExpired = fmt.Errorf("querying the other nodes took longer than %s, so another node may have started to recover the Raft group meanwhile",
+	PromiseDuration)
 
 // GiveUp schedules a recovery for the next [Open], in which this node becomes the only voter, keeps its
 // whole log, and permanently excludes the lost nodes. above is the highest log index that any surviving

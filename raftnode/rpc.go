@@ -81,7 +81,9 @@ func (p *transport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, req *r
 }
 
 // InstallSnapshot waits until the peer is reachable, and then sends the snapshot once: its reader cannot be rewound.
-func (p *transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (p *transport) InstallSnapshot(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
 	// Test whether the peer is reachable with the smallest request, a heartbeat for this term.
 	hello := raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term, Leader: req.Leader}
 	err := p.retry(id, addr, req.Term, func() error {

@@ -28,7 +28,15 @@ func newTransport(n *Node) *transport {
 		MaxRPCsInFlight: 1,                                        // pipelining can block a follower forever (hashicorp/raft#612)
 		Logger:          newLogger(n.cfg.Logger, slog.LevelDebug), // Raft logs the important errors itself
 	}
-	p := &transport{NetworkTransport: raft.NewNetworkTransportWithConfig(tc), n: n, ctx: ctx, incoming: make(chan raft.RPC), beats: newHeartbeatLimiter(n.cfg.Timing.Heartbeat / 3), lost: map[raft.ServerID]bool{}, matched: map[raft.ServerID]matchIndex{}}
+	p := &transport{
+		NetworkTransport: raft.NewNetworkTransportWithConfig(tc),
+		n:                n,
+		ctx:              ctx,
+		incoming:         make(chan raft.RPC),
+		beats:            newHeartbeatLimiter(n.cfg.Timing.Heartbeat / 3),
+		lost:             map[raft.ServerID]bool{},
+		matched:          map[raft.ServerID]matchIndex{},
+	}
 	go p.filterRPCs()
 	return p
 }

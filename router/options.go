@@ -70,7 +70,8 @@ func (o *Options) checkCluster() error {
 		}
 	}
 	if o.CredentialFile == "" {
-		return coded.Usage("--credential-file is missing").WithHint("Run `ha router credential` on a host of the cluster, and save its output in a file on this host.")
+		return coded.Usage("--credential-file is missing").
+			WithHint("Run `ha router credential` on a host of the cluster, and save its output in a file on this host.")
 	}
 	return nil
 }

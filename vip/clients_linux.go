@@ -19,7 +19,9 @@ func ClientsOf(addr netip.Addr, port uint16) (Clients, error) {
 	defer unix.Close(fd)
 	out, n := make(Clients), 0
 	for _, family := range familiesOf(addr) {
-		ids, err := listConnections(fd, family, diagAny, func(at netip.AddrPort) bool { return at == netip.AddrPortFrom(addr, port) }, time.Now().Add(resetTimeout))
+		ids, err := listConnections(fd, family, diagAny, func(at netip.AddrPort) bool {
+			return at == netip.AddrPortFrom(addr, port)
+		}, time.Now().Add(resetTimeout))
 		if err != nil {
 			return nil, err
 		}

@@ -52,7 +52,8 @@ func (k *kernel) linkFor(a Address) (link, error) {
 	if a.Interface != "" {
 		l, err := k.h.LinkByName(a.Interface)
 		if err != nil {
-			return link{}, problem(coded.CodeVIPInterface, "see `ip link`, and correct the interface setting", "%s: there is no interface %s: %w", a.Addr, a.Interface, err)
+			return link{}, problem(coded.CodeVIPInterface,
+				"see `ip link`, and correct the interface setting", "%s: there is no interface %s: %w", a.Addr, a.Interface, err)
 		}
 		return usable(a, l)
 	}
@@ -62,7 +63,8 @@ func (k *kernel) linkFor(a Address) (link, error) {
 	}
 	l, err := k.h.LinkByIndex(index)
 	if err != nil {
-		return link{}, problem(coded.CodeVIPInterface, "specify the network interface for the virtual IP in the configuration", "%s: interface %d: %w", a.Addr, index, err)
+		return link{}, problem(coded.CodeVIPInterface,
+			"specify the network interface for the virtual IP in the configuration", "%s: interface %d: %w", a.Addr, index, err)
 	}
 	return usable(a, l)
 }
@@ -70,7 +72,8 @@ func (k *kernel) linkFor(a Address) (link, error) {
 func usable(a Address, l netlink.Link) (link, error) {
 	at := l.Attrs()
 	if at.Flags&net.FlagLoopback != 0 || len(at.HardwareAddr) != len(broadcastMAC) {
-		return link{}, problem(coded.CodeVIPInterface, "specify an Ethernet interface for the virtual IP in the configuration", "%s cannot be added to %s: announcing an address requires Ethernet", a.Addr, at.Name)
+		return link{}, problem(coded.CodeVIPInterface, "specify an Ethernet interface for the virtual IP in the configuration",
+			"%s cannot be added to %s: announcing an address requires Ethernet", a.Addr, at.Name)
 	}
 	if a.Addr.Is6() {
 		if off, hint := noIPv6(at.Name); off {
@@ -126,7 +129,8 @@ func (k *kernel) indexFor(addr netip.Addr) (int, error) {
 		}
 	}
 	if best < 0 {
-		return 0, problem(coded.CodeVIPInterface, "specify the network interface for the virtual IP in the configuration", "%s: no interface is on this address's network or has a direct route to it", addr)
+		return 0, problem(coded.CodeVIPInterface, "specify the network interface for the virtual IP in the configuration",
+			"%s: no interface is on this address's network or has a direct route to it", addr)
 	}
 	return index, nil
 }

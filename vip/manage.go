@@ -78,7 +78,8 @@ func (a *address) status() Status {
 	s := Status{Addr: a.Addr, Role: a.Role, Interface: a.link.name, Held: a.on}
 	switch {
 	case a.conflict != nil && a.refused:
-		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("the host %s has the address %s and is not a member of the cluster, so the virtual IP was not added on this host", a.conflict, a.Addr)
+		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("the host %s has the address %s and is not a member of the cluster, "+
+			"so the virtual IP was not added on this host", a.conflict, a.Addr)
 	case a.conflict != nil:
 		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("the host %s also uses the address %s and is not a member of the cluster", a.conflict, a.Addr)
 	case a.failed != nil:

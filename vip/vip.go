@@ -135,7 +135,8 @@ func (m *Manager) open() error {
 			case isManaged(e, c.Addr):
 				a.on = e.LinkIndex == a.link.index
 			default:
-				return problem(coded.CodeVIPInUse, "choose another address, or remove the existing address with `ip address del`: ha adds the virtual IP to the right host itself",
+				return problem(coded.CodeVIPInUse,
+					"choose another address, or remove the existing address with `ip address del`: ha adds the virtual IP to the right host itself",
 					"%s is on this host already and is not managed by ha, so it would stay here after a failover", c.Addr)
 			}
 		}

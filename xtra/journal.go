@@ -186,7 +186,8 @@ func (mv mover) checkMarker() error {
 	}
 	advice := "; if the data are no longer needed, remove " + mv.markerFile()
 	if found, _ := exists(filepath.Join(dir, Hidden, journalFile)); found {
-		return fmt.Errorf("%w: moving the data files in %s was interrupted, and %s now resolves to %s: make that path point to the original directory again%s", ErrDiskMissing, dir, mv.place.DataDir, mv.place.RealPath(), advice)
+		return fmt.Errorf("%w: moving the data files in %s was interrupted, and %s now resolves to %s: make that path point to the original directory again%s",
+			ErrDiskMissing, dir, mv.place.DataDir, mv.place.RealPath(), advice)
 	}
 	if isMount(dir) || mv.place.mounted && dir == mv.place.RealPath() {
 		return nil // the move never began, or has finished
@@ -199,7 +200,8 @@ func (mv mover) checkMarker() error {
 func (mv mover) checkIdle() error {
 	_, found, err := mv.readJournal()
 	if found {
-		err = fmt.Errorf("%w now: an interrupted replacement left some data files in %s, and the agent must finish it first", ErrNotReplaceable, mv.place.hidden(""))
+		err = fmt.Errorf("%w now: an interrupted replacement left some data files in %s, and the agent must finish it first",
+			ErrNotReplaceable, mv.place.hidden(""))
 	}
 	return err
 }

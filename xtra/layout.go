@@ -115,7 +115,9 @@ func (p Place) Check() error {
 		if p.IsMountPoint() && name != Hidden && isOperatorFile(dir, name) {
 			continue // an operator's own directory stays where it is, so a mount inside it does no harm
 		}
-		return fmt.Errorf("%w: a separate disk is mounted on %s and would not be replaced: stop mysqld, unmount the disk and copy its contents into that directory; or, if it holds no MySQL data, mount it outside %s", ErrNotReplaceable, path, dir)
+		return fmt.Errorf("%w: a separate disk is mounted on %s and would not be replaced: "+
+			"stop mysqld, unmount the disk and copy its contents into that directory; or, if it holds no MySQL data, mount it outside %s",
+			ErrNotReplaceable, path, dir)
 	}
 	if err := unix.Access(writable, unix.W_OK|unix.X_OK); err != nil {
 		return fmt.Errorf("%w: %s cannot be written: %w", ErrNotReplaceable, writable, err)

@@ -55,7 +55,8 @@ func (mv mover) resume(m move) (in string, err error) {
 		err = mv.finish(&m)
 	}
 	if err != nil {
-		return "", fmt.Errorf("cannot finish or roll back the replacement of the data files; some of them are still in %s: %w", mv.place.hidden(""), errors.Join(forward, err))
+		return "", fmt.Errorf("cannot finish or roll back the replacement of the data files; some of them are still in %s: %w",
+			mv.place.hidden(""), errors.Join(forward, err))
 	}
 	return m.In, nil
 }

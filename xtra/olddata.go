@@ -98,7 +98,8 @@ func (p Place) MayEmpty() error {
 	}
 	theirs, err := p.OperatorFiles()
 	if err == nil && len(theirs) > 0 {
-		err = fmt.Errorf("%w in place: the data directory has files that are not MySQL's (%s): move them out of %s first", ErrNotReplaceable, strings.Join(theirs, ", "), p.DataDir)
+		err = fmt.Errorf("%w in place: the data directory has files that are not MySQL's (%s): move them out of %s first",
+			ErrNotReplaceable, strings.Join(theirs, ", "), p.DataDir)
 	}
 	return err
 }
@@ -308,7 +309,8 @@ func Schemas(dir string) ([]string, error) {
 			target, err := os.Stat(filepath.Join(dir, name))
 			isDir = err == nil && target.IsDir()
 		}
-		if isDir && !strings.HasPrefix(name, "#") && !IgnoredByServer(name) && name != "mysql" && name != "sys" && name != "performance_schema" && !isOperatorFile(dir, name) {
+		if isDir && !strings.HasPrefix(name, "#") && !IgnoredByServer(name) && name != "mysql" && name != "sys" &&
+			name != "performance_schema" && !isOperatorFile(dir, name) {
 			out = append(out, name)
 		}
 	}

@@ -20,7 +20,8 @@ import (
 // serverFiles match the files that MySQL, MariaDB and backup tools create in a data directory.
 var serverFiles = []string{
 	"ibdata*", "ib_*", "ibtmp*", "undo_*", "undo[0-9]*", "#*", "*.ibd", "*.ibu", "*.dblwr", "mysql.ibd", "mysqld-auto.cnf*", "mysql_upgrade_*", "auto.cnf",
-	"*.[0-9][0-9][0-9][0-9][0-9][0-9]", "*.[0-9][0-9][0-9][0-9][0-9][0-9][0-9]", "*.index*", "*.~rec~", "binlog.*", "relay-bin*", "*.info", "*.log", "*.err", "*.pid", "*.sock", "*.lock", "*.pem",
+	"*.[0-9][0-9][0-9][0-9][0-9][0-9]", "*.[0-9][0-9][0-9][0-9][0-9][0-9][0-9]",
+	"*.index*", "*.~rec~", "binlog.*", "relay-bin*", "*.info", "*.log", "*.err", "*.pid", "*.sock", "*.lock", "*.pem",
 	"aria_log*", "xtrabackup_*", "mariadb_backup_*", "backup-my.cnf", "debian-*.flag", "mariadb_upgrade_info", "grastate.dat", "gvwstate.dat", "galera.cache",
 	"*.frm", "*.sdi", "*.MYD", "*.MYI", "*.MAD", "*.MAI", "*.opt", "*.par", "*.isl", "*.CSV", "*.CSM", "*.ARZ", "*.ARM", "*.MRG", "*.TRG", "*.TRN",
 	"ha.*", ".ha_*", ".rocksdb",
@@ -75,7 +76,8 @@ func isOperatorFile(dir, name string) bool {
 // isServerDir reports whether a subdirectory with these files belongs to MySQL. It does if it is empty, or
 // has table files, InnoDB files, or binary logs together with their index file.
 func isServerDir(names []string) bool {
-	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" }) // ignore lost+found, which exists if the directory is a mount point
+	// Ignore lost+found, which exists if the directory is a mount point.
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" })
 	has := func(patterns ...string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return name != "mysql.ibd" && matches(name, patterns) })
 	}

@@ -66,7 +66,8 @@ type spaceError struct {
 }
 
 func (e *spaceError) Error() string {
-	text := fmt.Sprintf("%v in %s: %s are free, and ha reserves %s for MySQL and the Raft store", ErrNoSpace, e.dir, megabytes(e.space.Free), megabytes(e.space.Reserve))
+	text := fmt.Sprintf("%v in %s: %s are free, and ha reserves %s for MySQL and the Raft store",
+		ErrNoSpace, e.dir, megabytes(e.space.Free), megabytes(e.space.Reserve))
 	if e.need >= meterStep {
 		text += fmt.Sprintf("; this operation needs to write %s", megabytes(e.need))
 	}

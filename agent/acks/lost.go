@@ -73,7 +73,10 @@ func (s *Server) abandonLog(ctx context.Context, _ *mysqlctl.Status) {
 
 func (s *Server) reportLost(st *mysqlctl.Status) {
 	if s.lost.present() {
-		st.Problems = append(st.Problems, mysqlctl.Problem{Code: coded.CodeLogLost, Text: "the agent's log of acknowledged transactions is damaged; they are being fetched from the source again"})
+		st.Problems = append(st.Problems, mysqlctl.Problem{
+			Code: coded.CodeLogLost,
+			Text: "the agent's log of acknowledged transactions is damaged; they are being fetched from the source again",
+		})
 	}
 }
 

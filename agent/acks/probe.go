@@ -130,7 +130,8 @@ func (s *Server) runProbe(ctx context.Context, version string) {
 	case ctx.Err() != nil: // the next order tries again
 		s.probe.started.Store(true)
 	case refused:
-		err = fmt.Errorf("mysqld cannot connect to its agent on %s, as a failover requires: allow that in SELinux or the firewall, and restart the agent: %w", s.cfg.Log.Host, err)
+		err = fmt.Errorf("mysqld cannot connect to its agent on %s, as a failover requires: allow that in SELinux or the firewall, and restart the agent: %w",
+			s.cfg.Log.Host, err)
 		s.probe.next.Store(new(time.Now().Add(probeFailedRetry)))
 		_ = s.probe.refused.set(strings.ReplaceAll(err.Error(), "\n", ": ")) // this agent remembers it even without the file
 	default:

@@ -163,7 +163,8 @@ func (p *throttle) report(st *mysqlctl.Status) {
 	defer p.mu.Unlock()
 	if p.slowUntil.Sub(p.slowFrom) >= shownAfter {
 		st.Problems = append(st.Problems, mysqlctl.Problem{Code: coded.CodeThrottled, Text: fmt.Sprintf(
-			"acknowledgements are delayed by %s to slow down writes, so that this replica can become the primary within max_takeover: the replica applies %.0f transactions a second and has a backlog of %d",
+			"acknowledgements are delayed by %s to slow down writes, so that this replica can become the primary within max_takeover: "+
+				"the replica applies %.0f transactions a second and has a backlog of %d",
 			p.pause.Round(time.Millisecond), p.meter.speed(), p.meter.backlog)})
 	}
 }

@@ -64,7 +64,8 @@ func (svc *Service) set(ctx context.Context, ask api.SetBackupSettings) (reply a
 		return reply, err
 	}
 	if !s.At(raftfsm.LevelBackups) {
-		return reply, coded.Refused(coded.CodeMixedReleases, "cluster-wide backup settings need release 0.4.0 on every member").WithHint("finish the upgrade; [backup] in ha.toml works meanwhile")
+		return reply, coded.Refused(coded.CodeMixedReleases, "cluster-wide backup settings need release 0.4.0 on every member").
+			WithHint("finish the upgrade; [backup] in ha.toml works meanwhile")
 	}
 	var old, next settings.Section
 	err = svc.Cluster.WriteSharedRecord(ctx, settings.Key(settings.Backup), func(text string) (string, error) {
@@ -188,7 +189,8 @@ func (svc *Service) try(ctx context.Context, s *raftfsm.State, section settings.
 		return nil, coded.Refused(coded.CodeBackupFailed, "nothing was changed, because %s cannot use the store: %w", svc.Config.Name, err).WithHint("%s", hint)
 	}
 	if err := objects.Write(ctx, store.Objects(), p.Object, []byte(s.Cluster)); err != nil {
-		return nil, coded.Refused(coded.CodeBackupFailed, "nothing was changed, because the store does not let %s overwrite an object: %w", svc.Config.Name, err).
+		return nil, coded.Refused(coded.CodeBackupFailed,
+			"nothing was changed, because the store does not let %s overwrite an object: %w", svc.Config.Name, err).
 			WithHint("ha keeps the cluster's record up to date there. Remove the retention policy or bucket lock; versioning with Object Lock works.")
 	}
 	notes, err = svc.askMembers(ctx, s, p)
@@ -231,10 +233,12 @@ func (svc *Service) check(ctx context.Context, p probe) (struct{}, error) {
 	}
 	hint := "every data host must reach the store, because any of them may be given the work"
 	if _, isDir := store.(backup.Dir); isDir && errors.Is(err, fs.ErrNotExist) {
-		err, hint = fmt.Errorf("%s is not shared with it", store), "mount the directory on every data host, or use a bucket; a directory of one host stays in that host's ha.toml"
+		err, hint = fmt.Errorf("%s is not shared with it",
+			store), "mount the directory on every data host, or use a bucket; a directory of one host stays in that host's ha.toml"
 	}
 	if err != nil {
-		return struct{}{}, coded.Refused(coded.CodeBackupFailed, "nothing was changed, because %s cannot use the store: %w", svc.Config.Name, err).WithHint("%s", hint)
+		return struct{}{}, coded.Refused(coded.CodeBackupFailed, "nothing was changed, because %s cannot use the store: %w", svc.Config.Name, err).
+			WithHint("%s", hint)
 	}
 	return struct{}{}, nil
 }

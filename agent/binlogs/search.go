@@ -51,7 +51,8 @@ func (svc *searchService) search(ctx context.Context, q search.Query, report fun
 	case svc.running <- struct{}{}:
 		defer func() { <-svc.running }()
 	default:
-		return search.Result{}, coded.Busy("%s is running %d searches already", svc.name, maxSearches).WithHint("Try again later, or choose another node with --node.")
+		return search.Result{}, coded.Busy("%s is running %d searches already", svc.name, maxSearches).
+			WithHint("Try again later, or choose another node with --node.")
 	}
 	result, err := search.Live(ctx, svc.logs, f, report)
 	if err != nil {

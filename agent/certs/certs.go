@@ -258,7 +258,8 @@ func (t *Service) trustFor(ctx context.Context, s *raftfsm.State, host string, p
 		case errors.As(err, &answered):
 			k.why = answered.Error()
 		default: // without certificates, any server could pose as that mysqld
-			return trust, "", coded.Refused(coded.CodeSourceUnverified, "the agent of %s does not answer, and no other agent has its mysqld's certificates: %w", m.Name, err).
+			return trust, "", coded.Refused(coded.CodeSourceUnverified,
+				"the agent of %s does not answer, and no other agent has its mysqld's certificates: %w", m.Name, err).
 				WithHint("start the agent on the source's host")
 		}
 	}
@@ -277,7 +278,8 @@ func (t *Service) trustForDonor(ctx context.Context, s *raftfsm.State, host stri
 }
 
 // noTLSHint tells an operator how to fix a mysqld without TLS.
-const noTLSHint = "give that mysqld valid TLS certificates and a non-empty tls_version (its error log shows why TLS is off), or allow replication without TLS: ha config set source_tls=any"
+const noTLSHint = "give that mysqld valid TLS certificates and a non-empty tls_version (its error log shows why TLS is off), " +
+	"or allow replication without TLS: ha config set source_tls=any"
 
 // trustUnder returns the TLS options that the source_tls policy requires for connecting to a member's mysqld.
 func (k peerCerts) trustUnder(policy raftfsm.SourceTLS, name string) (trust mysqlctl.Trust, why string, err error) {
@@ -312,7 +314,10 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 		}
 	}
 	if noTLS && !allowAny {
-		return []raftfsm.Problem{{Code: coded.CodeNoTLS, Text: "this node's mysqld has no TLS, so replicas cannot connect to it when it is the primary: " + noTLSHint}}
+		return []raftfsm.Problem{{
+			Code: coded.CodeNoTLS,
+			Text: "this node's mysqld has no TLS, so replicas cannot connect to it when it is the primary: " + noTLSHint,
+		}}
 	}
 	if p.ID == t.ID {
 		return nil
@@ -333,12 +338,21 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 	switch {
 	case allowAny:
 	case c.VerificationFailed():
-		return []raftfsm.Problem{{Code: coded.CodeSourceRefused, Text: fmt.Sprintf("this replica rejects the server at the address of %s (%s:%d), because its certificate is not that of %s (%s): check which host has that address; if it really is %s, turn verification off: ha config set source_tls=%s",
-			p.Name, p.MySQLHost, p.MySQLPort, p.Name, tlsReason(c.Error.Text), p.Name, raftfsm.TLSAny)}}
+		return []raftfsm.Problem{{
+			Code: coded.CodeSourceRefused,
+			Text: fmt.Sprintf("this replica rejects the server at the address of %s (%s:%d), "+
+				"because its certificate is not that of %s (%s): check which host has that address; "+
+				"if it really is %s, turn verification off: ha config set source_tls=%s",
+				p.Name, p.MySQLHost, p.MySQLPort, p.Name, tlsReason(c.Error.Text), p.Name, raftfsm.TLSAny),
+		}}
 	case why != "":
 		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "this replica cannot verify that its source is " + p.Name + ": " + why}}
 	case !c.Verifies && !c.Connecting:
-		return []raftfsm.Problem{{Code: coded.CodeSourceUnverified, Text: "this replica does not verify its source's certificate yet: verification starts at the next change of primary, or after `ha mysqld restart " + t.Config.Name + "`"}}
+		return []raftfsm.Problem{{
+			Code: coded.CodeSourceUnverified,
+			Text: "this replica does not verify its source's certificate yet: " +
+				"verification starts at the next change of primary, or after `ha mysqld restart " + t.Config.Name + "`",
+		}}
 	}
 	return nil
 }

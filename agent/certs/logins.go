@@ -83,5 +83,10 @@ func (t *Service) logIn(ctx context.Context, self, to raftfsm.Member) error {
 	if err != nil {
 		return err
 	}
-	return mysqlctl.LogIn(ctx, t.Dial, mysqlctl.Source{Host: ip.String(), Port: to.MySQLPort, User: self.ReplicationUser(), Password: self.ReplicationPassword}, verify)
+	return mysqlctl.LogIn(ctx, t.Dial, mysqlctl.Source{
+		Host:     ip.String(),
+		Port:     to.MySQLPort,
+		User:     self.ReplicationUser(),
+		Password: self.ReplicationPassword,
+	}, verify)
 }

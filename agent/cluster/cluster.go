@@ -50,7 +50,13 @@ type Conn struct {
 
 // New returns a connection that is not open yet, and stores it in env.Cluster.
 func New(env *component.Env) *Conn {
-	cn := &Conn{Env: env, started: time.Now(), FSM: state.New(), events: make(chan string, maxQueuedEvents), failovers: make(chan explain.Seen, maxQueuedEvents)}
+	cn := &Conn{
+		Env:       env,
+		started:   time.Now(),
+		FSM:       state.New(),
+		events:    make(chan string, maxQueuedEvents),
+		failovers: make(chan explain.Seen, maxQueuedEvents),
+	}
 	env.Cluster = cn
 	return cn
 }

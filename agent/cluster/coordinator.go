@@ -20,8 +20,22 @@ import (
 
 // newCoordinator returns a coordinator that is connected to Raft and can send orders.
 func (cn *Conn) newCoordinator(step func(string)) *coordinator.Coordinator {
-	return coordinator.New(coordinator.Config{Self: cn.ID, FSM: cn.FSM, Raft: cn.Raft, Servers: cn.RaftServers, Change: cn.changeVoters, Routers: cn.routers,
-		Order: cn.sendOrder, Answers: cn.responds, RequestReport: cn.requestReport, FindDuplicate: cn.duplicateAgent, Log: cn.Log, Now: time.Now, Step: step, Changed: cn.primarySettled})
+	return coordinator.New(coordinator.Config{
+		Self:          cn.ID,
+		FSM:           cn.FSM,
+		Raft:          cn.Raft,
+		Servers:       cn.RaftServers,
+		Change:        cn.changeVoters,
+		Routers:       cn.routers,
+		Order:         cn.sendOrder,
+		Answers:       cn.responds,
+		RequestReport: cn.requestReport,
+		FindDuplicate: cn.duplicateAgent,
+		Log:           cn.Log,
+		Now:           time.Now,
+		Step:          step,
+		Changed:       cn.primarySettled,
+	})
 }
 
 // coordinate runs the coordinator whenever this node is the Raft leader.

@@ -31,7 +31,16 @@ func (cn *Conn) StartGossip(key []byte, macs func() string, dial func(context.Co
 
 // meta returns this agent's gossip metadata.
 func (cn *Conn) meta() gossip.Meta {
-	return gossip.Meta{ID: string(cn.ID), Name: cn.Config.Name, Addr: cn.Config.Advertise, Cluster: cn.ClusterID(), Version: cn.Version, Witness: cn.Config.Witness, Generation: cn.Raft.Generation().String(), MACs: cn.macs()}
+	return gossip.Meta{
+		ID:         string(cn.ID),
+		Name:       cn.Config.Name,
+		Addr:       cn.Config.Advertise,
+		Cluster:    cn.ClusterID(),
+		Version:    cn.Version,
+		Witness:    cn.Config.Witness,
+		Generation: cn.Raft.Generation().String(),
+		MACs:       cn.macs(),
+	}
 }
 
 // RunGossip announces changes of this host's MAC addresses, which happen with bonded interfaces, and logs

@@ -32,7 +32,8 @@ func (t *memberTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	addr := req.URL.Host
 	var remote net.Addr // known only for a request that follows a misdirected one
 	if _, redial := t.misdirected.LoadAndDelete(addr); redial {
-		req = req.Clone(httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { remote = c.Conn.RemoteAddr() }}))
+		req = req.Clone(httptrace.WithClientTrace(req.Context(),
+			&httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { remote = c.Conn.RemoteAddr() }}))
 		req.Close = true
 	}
 	resp, err := t.RoundTripper.RoundTrip(req)

@@ -26,7 +26,8 @@ func RaftError(err error) error {
 		return coded.Coded(coded.CodeRaftDisk, "%w; mysqld is left as it is", err).WithHint("%s", codes.Do(coded.CodeRaftDisk, ""))
 	case errors.Is(err, raftnode.ErrOldStore):
 		return coded.Refused(coded.CodeOldStore, "%w: if the agent used it, a node that lacks committed Raft entries could become the coordinator", err).
-			WithHint("move everything except MySQL's data out of the agent's data_dir, and start the agent with --join: the host rejoins as a new node under its old name")
+			WithHint("move everything except MySQL's data out of the agent's data_dir, and start the agent with --join: " +
+				"the host rejoins as a new node under its old name")
 	case errors.Is(err, raftnode.ErrDamaged):
 		return coded.Refused(coded.CodeRaftDamaged, "%w; mysqld is left as it is", err).WithHint("%s", codes.Do(coded.CodeRaftDamaged, ""))
 	case errors.Is(err, raftnode.ErrGivenUp):
@@ -44,7 +45,8 @@ func RaftError(err error) error {
 func (cn *Conn) raftMarks() []raftnode.MarkFile {
 	files := []raftnode.MarkFile{{Path: filepath.Join(cn.Config.RuntimeDir, "mark-"+string(cn.ID))}}
 	if !cn.Config.Witness {
-		files = append(files, raftnode.MarkFile{Path: filepath.Join(cn.Config.MySQL.DataDir, statefile.RaftMark.Name), Ready: cn.MysqldRuns}) // an empty directory has to stay empty until mysqld has initialised it
+		// An empty directory has to stay empty until mysqld has initialised it.
+		files = append(files, raftnode.MarkFile{Path: filepath.Join(cn.Config.MySQL.DataDir, statefile.RaftMark.Name), Ready: cn.MysqldRuns})
 	}
 	return files
 }
@@ -63,7 +65,10 @@ func DataDirError(what string, err error) error {
 // Problems reports a problem if the disk that holds the Raft store is full.
 func (cn *Conn) Problems() []raftfsm.Problem {
 	if err := cn.Raft.DiskFull(); err != nil {
-		return []raftfsm.Problem{{Code: coded.CodeRaftDisk, Text: fmt.Sprintf("the disk of this node's Raft store is full, so the node does not count toward the majority (%v)", err)}}
+		return []raftfsm.Problem{{
+			Code: coded.CodeRaftDisk,
+			Text: fmt.Sprintf("the disk of this node's Raft store is full, so the node does not count toward the majority (%v)", err),
+		}}
 	}
 	return nil
 }

@@ -17,7 +17,8 @@ import (
 // keeps running, and its mysqld stays read-only. To rejoin, the agent needs an empty data_dir and --join.
 
 // RemovedHint tells an operator how to bring a removed node back.
-const RemovedHint = "to add the host again as a new node: stop its agent and its mysqld, move everything except MySQL's data out of its data_dir, and start the agent with --join"
+const RemovedHint = "to add the host again as a new node: stop its agent and its mysqld, " +
+	"move everything except MySQL's data out of its data_dir, and start the agent with --join"
 
 // Removed reports whether this node was removed from its cluster.
 func (cn *Conn) Removed() bool { return cn.removed.Load() }

@@ -79,7 +79,9 @@ func (o *options) checkMyCnf(ctx context.Context) error {
 }
 
 // ignoredEdits returns the options that override my.cnf now, and a problem for each that was edited there since.
-func ignoredEdits(values map[string]string, shared, own option.Set, before map[string]host.HiddenOption) (now map[string]host.HiddenOption, problems []raftfsm.Problem) {
+func ignoredEdits(
+	values map[string]string, shared, own option.Set, before map[string]host.HiddenOption,
+) (now map[string]host.HiddenOption, problems []raftfsm.Problem) {
 	overriding := option.Set{}
 	maps.Copy(overriding, shared)
 	maps.Copy(overriding, own)

@@ -147,10 +147,12 @@ func (svc *Service) askMembers(ctx context.Context, p proposal) (checked []raftf
 		return checked, nil
 	}
 	if len(unfinished) > 0 {
-		return nil, coded.Refused(coded.CodeNotReady, "nothing was changed, because no mysqld finished checking the options (%s)", strings.Join(unfinished, "; ")).
+		return nil, coded.Refused(coded.CodeNotReady,
+			"nothing was changed, because no mysqld finished checking the options (%s)", strings.Join(unfinished, "; ")).
 			WithHint("check `ha status` and the load of the hosts, and try again; KEY= removes an option without a check")
 	}
-	return nil, coded.Refused(coded.CodeNotReady, "nothing was changed, because no mysqld is running to check the options").WithHint("`ha status` shows why; KEY= removes an option without a check")
+	return nil, coded.Refused(coded.CodeNotReady, "nothing was changed, because no mysqld is running to check the options").
+		WithHint("`ha status` shows why; KEY= removes an option without a check")
 }
 
 // check refuses settings that this host cannot use, and reports whether its mysqld has checked them.

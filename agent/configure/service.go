@@ -105,7 +105,10 @@ func (svc *Service) Problems() []raftfsm.Problem {
 			problems = slices.Concat(problems, *edits)
 		}
 		if why := o.state.Load().Rejected; why != "" {
-			return append(slices.Clip(problems), raftfsm.Problem{Code: coded.CodeClusterOptions, Text: "this host keeps its former values for some of the cluster's options: " + why})
+			return append(slices.Clip(problems), raftfsm.Problem{
+				Code: coded.CodeClusterOptions,
+				Text: "this host keeps its former values for some of the cluster's options: " + why,
+			})
 		}
 		if err := o.missingZone(); err != nil {
 			return append(slices.Clip(problems), raftfsm.Problem{Code: coded.CodeClusterOptions, Text: err.Error()})

@@ -49,7 +49,8 @@ func Detect() (m Mode, err error) {
 	if text := os.Getenv(graceVariable); text != "" {
 		m.Grace, err = time.ParseDuration(text)
 		if err != nil || m.Grace <= 0 {
-			return m, coded.Usage("%s: %q is not a positive duration", graceVariable, text).WithHint("Give the container's stop timeout with a unit, such as 60s.")
+			return m, coded.Usage("%s: %q is not a positive duration", graceVariable, text).
+				WithHint("Give the container's stop timeout with a unit, such as 60s.")
 		}
 	}
 	return m, nil

@@ -46,7 +46,8 @@ func (m Mode) Prepare(c *config.Config, log *slog.Logger) error {
 	}
 	if db.User != "" && db.User != "root" && !caps.has(capsOtherUser) {
 		if !db.UserFound || fsutil.MayExist(db.DataDir) {
-			return coded.Usage("root lacks the capabilities to run mysqld as %s in this container", db.User).WithHint("Run the container with --user %s.", db.User)
+			return coded.Usage("root lacks the capabilities to run mysqld as %s in this container", db.User).
+				WithHint("Run the container with --user %s.", db.User)
 		}
 		db.User = "root"
 	}

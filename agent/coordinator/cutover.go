@@ -19,7 +19,11 @@ func (c *Coordinator) Cutover(ctx context.Context, in api.CutoverAt) (api.Begun,
 			return nil, nil
 		}
 		if m, ok := raftfsm.MemberAhead(s, v, in.Node, in.Floor); in.Off && ok {
-			return nil, refusalError{Code: coded.CodeBehind, Text: m.Name + " has received transactions that " + b.Name + " lacks, and will become the node that replicates from the external source within seconds"}
+			return nil, refusalError{
+				Code: coded.CodeBehind,
+				Text: m.Name + " has received transactions that " + b.Name +
+					" lacks, and will become the node that replicates from the external source within seconds",
+			}
 		}
 		cmd := raftfsm.PlanCutover(s, v, in.Node, in.Floor)
 		return &cmd, nil
@@ -41,7 +45,10 @@ func (c *Coordinator) HandBack(ctx context.Context, in api.CutoverAt) (api.Begun
 		case in.Confirm:
 			return nil, refusalError{Code: coded.CodeNotSettled, Text: "the cluster no longer replicates from its external source through " + s.Name(in.Node)}
 		case s.FormerExternal == nil || s.Primary != in.Node:
-			return nil, refusalError{Code: coded.CodeNotSettled, Text: "cannot hand the writes back: this node is not the primary, or the cluster was not migrated from an external source"}
+			return nil, refusalError{
+				Code: coded.CodeNotSettled,
+				Text: "cannot hand the writes back: this node is not the primary, or the cluster was not migrated from an external source",
+			}
 		case s.Phase != raftfsm.PhaseSettled || s.Request != nil || s.Intent != nil:
 			return nil, refusalError{Code: coded.CodeInProgress, Text: "another change of the cluster is under way"}
 		}

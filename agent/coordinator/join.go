@@ -43,7 +43,8 @@ func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinRep
 		if reply, gone := c.replaceMember(ctx, s, v, old); !gone {
 			return reply
 		}
-		return api.JoinReply{Err: "the coordinator has just removed a dead member that had this node's name or address, so the next attempt to join can succeed"} // the node retries at once
+		return api.JoinReply{Err: "the coordinator has just removed a dead member that had this node's name or address, " +
+			"so the next attempt to join can succeed"} // the node retries at once
 	}
 	if s.IdentityOwner(m.ID, m.ServerUUID) != "" {
 		m.ServerUUID = "" // the node replaces it before it starts mysqld
@@ -57,7 +58,11 @@ func (c *Coordinator) Join(ctx context.Context, req api.JoinRequest) api.JoinRep
 		}
 		if m.Address != old.Address {
 			if duplicate := c.FindDuplicate(ctx, old, m.Address); duplicate != "" {
-				return api.JoinReply{Refused: true, Code: coded.CodeSameID, Err: "the agent at " + duplicate + " has the same node id: one of the two has a copy of the other's data_dir"}
+				return api.JoinReply{
+					Refused: true,
+					Code:    coded.CodeSameID,
+					Err:     "the agent at " + duplicate + " has the same node id: one of the two has a copy of the other's data_dir",
+				}
 			}
 		}
 	}
@@ -107,7 +112,8 @@ func (c *Coordinator) replaceMember(ctx context.Context, s raftfsm.State, v raft
 			c.seen.Replaced(old.ID)
 		}
 		c.mu.Unlock()
-		return api.JoinReply{Err: old.Name + " has the same name or address as this node; it is down, but cannot be replaced while it is the primary or in the ack set"}, false
+		return api.JoinReply{Err: old.Name +
+			" has the same name or address as this node; it is down, but cannot be replaced while it is the primary or in the ack set"}, false
 	}
 	if err := checkDisconnected(&s, &v, old); err != nil {
 		return api.JoinReply{Err: err.Error()}, false // the old member's mysqld may still be acknowledging commits

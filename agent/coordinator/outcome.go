@@ -41,7 +41,8 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 		}
 		switch e.Kind {
 		case raftfsm.CmdResume:
-			return end(coded.ExitBusy, coded.CodeBlocked, e.Text, "nothing has changed; end the blocking sessions, or let ha kill all client sessions: ha switchover --end-blockers")
+			return end(coded.ExitBusy, coded.CodeBlocked,
+				e.Text, "nothing has changed; end the blocking sessions, or let ha kill all client sessions: ha switchover --end-blockers")
 		case raftfsm.CmdRequest:
 			if !e.EndsRequest() {
 				continue // a newer request, such as one with --allow-data-loss, replaced this request
@@ -63,7 +64,8 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 			if target != "" {
 				want = s.Name(target)
 			}
-			return end(coded.ExitFailed, coded.CodeOtherPrimary, text+", but the request was for "+want, "`ha events` shows what happened; `ha switchover --to NODE` changes the primary again")
+			return end(coded.ExitFailed, coded.CodeOtherPrimary, text+", but the request was for "+want,
+				"`ha events` shows what happened; `ha switchover --to NODE` changes the primary again")
 		}
 	}
 	return o

@@ -116,10 +116,12 @@ func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan
 		if r.EndBlockers {
 			add("%s is made read-only, which closes epoch %d; sessions that block this are killed", old, s.Epoch)
 		} else {
-			add("%s is made read-only, which closes epoch %d; if a session blocks this, %s stays the primary and nothing has changed (--end-blockers then kills all client sessions)", old, s.Epoch, old)
+			add("%s is made read-only, which closes epoch %d; "+
+				"if a session blocks this, %s stays the primary and nothing has changed (--end-blockers then kills all client sessions)", old, s.Epoch, old)
 		}
 		if p := v.Node(s.Primary).Report; p != nil && p.Waiting > 0 {
-			add("%s on %s for acknowledgements, which must arrive before the switchover can finish", status.Plural(p.Waiting, "commit waits", "commits wait"), old)
+			add("%s on %s for acknowledgements, which must arrive before the switchover can finish",
+				status.Plural(p.Waiting, "commit waits", "commits wait"), old)
 		}
 		add("if %s fails during the switchover, %s", old, closing)
 		add("%s becomes the primary of epoch %d, and the others replicate from it", to, s.Epoch+1)
@@ -134,7 +136,8 @@ func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan
 	live := answering(s, v, others)
 	if !primaryUp && (s.K == 0 || len(up) < need) {
 		wait := s.Policy.Lease + raftfsm.FenceSlack
-		add("the reachable nodes may lack committed rows: once the old primary's lease has expired (%s), the best reachable node (%s) becomes the primary anyway", wait, strings.Join(live, ", "))
+		add("the reachable nodes may lack committed rows: "+
+			"once the old primary's lease has expired (%s), the best reachable node (%s) becomes the primary anyway", wait, strings.Join(live, ", "))
 		silent := slices.DeleteFunc(s.Names(ackers), func(name string) bool { return slices.Contains(up, name) })
 		loss = "rows that " + old + " wrote and no other node has"
 		if len(silent) > 0 {
@@ -148,7 +151,8 @@ func describeRequest(s *raftfsm.State, v *raftfsm.View, r raftfsm.Request) (plan
 	case to == "":
 		add("the most advanced of %s becomes the primary of epoch %d, and the others replicate from it", strings.Join(live, ", "), s.Epoch+1)
 	default:
-		add("%s becomes the primary of epoch %d if it has every row that may have been acknowledged, otherwise the best node that has them all is promoted; the others replicate from the new primary", to, s.Epoch+1)
+		add("%s becomes the primary of epoch %d if it has every row that may have been acknowledged, "+
+			"otherwise the best node that has them all is promoted; the others replicate from the new primary", to, s.Epoch+1)
 	}
 	return plan, loss
 }

@@ -92,14 +92,18 @@ func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error 
 	}
 	switch {
 	case err != nil:
-		return coded.Refused(coded.CodeNotReady, "%s could not be compared with %s: %w", me.Name, c.address, err).WithHint("nothing has changed: try again; %s", skip)
+		return coded.Refused(coded.CodeNotReady, "%s could not be compared with %s: %w", me.Name, c.address, err).
+			WithHint("nothing has changed: try again; %s", skip)
 	case len(result.Differences) > 0:
 		return coded.Refused(coded.CodeDataDiffer, "the data of %s differ from those of %s: %s", me.Name, c.address, coded.List(result.Differences)).
-			WithHint("%s still accepts writes, so treat its data as correct. Repair the replica, or rebuild it from that server; `ha verify --data --user ACCOUNT` lists all differences; %s", c.address, skip)
+			WithHint("%s still accepts writes, so treat its data as correct. "+
+				"Repair the replica, or rebuild it from that server; `ha verify --data --user ACCOUNT` lists all differences; %s", c.address, skip)
 	case len(result.Open) > 0:
-		return coded.Refused(coded.CodeNotReady, "some rows could not be compared: %s", coded.List(result.Open)).WithHint("try again when fewer clients write; %s", skip)
+		return coded.Refused(coded.CodeNotReady, "some rows could not be compared: %s", coded.List(result.Open)).
+			WithHint("try again when fewer clients write; %s", skip)
 	}
-	c.plan = append(c.plan, fmt.Sprintf("%s was compared with %s: accounts, definitions and %d rows in %d tables are equal", me.Name, c.address, first.Rows, first.Tables))
+	c.plan = append(c.plan,
+		fmt.Sprintf("%s was compared with %s: accounts, definitions and %d rows in %d tables are equal", me.Name, c.address, first.Rows, first.Tables))
 	return nil
 }
 
@@ -131,11 +135,13 @@ func (c *cutoverCheck) eventsAndSettings(ctx context.Context) error {
 		}
 	}
 	if len(running) > 0 {
-		return coded.Refused(coded.CodeSettingsLost, "scheduled events that are disabled on %s are enabled on %s, and would run: %s", c.address, c.Config.Name, coded.List(running)).
+		return coded.Refused(coded.CodeSettingsLost,
+			"scheduled events that are disabled on %s are enabled on %s, and would run: %s", c.address, c.Config.Name, coded.List(running)).
 			WithHint("run ALTER EVENT ... DISABLE for each of these events on %s with binary logging on, so that the change reaches all replicas", c.address)
 	}
 	if len(unknown) > 0 {
-		c.warn("some scheduled events stay disabled because their state on %s cannot be read: %s; enable those that should run with ALTER EVENT", c.address, coded.List(unknown))
+		c.warn("some scheduled events stay disabled because their state on %s cannot be read: %s; enable those that should run with ALTER EVENT",
+			c.address, coded.List(unknown))
 	}
 	if c.external == nil {
 		return nil
@@ -157,7 +163,8 @@ func (c *cutoverCheck) checkHandBack(ctx context.Context) error {
 		return coded.Failed("read the settings of %s: %w", c.address, err)
 	}
 	if !counts {
-		return coded.Refused(coded.CodeNotReady, "%s does not log the transactions that it replicates, so the cluster could not replicate from it afterwards", c.address).
+		return coded.Refused(coded.CodeNotReady,
+			"%s does not log the transactions that it replicates, so the cluster could not replicate from it afterwards", c.address).
 			WithHint("nothing has changed: add log_slave_updates=ON and read_only=ON to its my.cnf, restart it, and try again")
 	}
 	events, err := c.own.Events.EventStates(ctx)
@@ -171,7 +178,8 @@ func (c *cutoverCheck) checkHandBack(ctx context.Context) error {
 			return coded.Failed("read the account's privileges on %s: %w", c.address, err)
 		}
 		if len(missing) > 0 {
-			return coded.Refused(coded.CodeSettingsLost, "the account lacks the privilege to enable the cluster's scheduled events on %s", c.address).WithHint("grant EVENT ON *.* to the account, or name another account with --user")
+			return coded.Refused(coded.CodeSettingsLost, "the account lacks the privilege to enable the cluster's scheduled events on %s", c.address).
+				WithHint("grant EVENT ON *.* to the account, or name another account with --user")
 		}
 	}
 	own, external, err := c.profiles(ctx)
@@ -200,7 +208,8 @@ func (c *cutoverCheck) compareSettings(now, next external.Profile, name string, 
 	lost, changed := now.Compare(next, enabledEvents, c.discard)
 	if len(lost) > 0 {
 		return coded.Refused(coded.CodeSettingsLost, "moving the writes to %s would change %s", name, strings.Join(slices.Sorted(maps.Values(lost)), "; ")).
-			WithHint("nothing has changed: configure both servers alike and try again, or accept the loss: --discard %s", strings.Join(slices.Sorted(maps.Keys(lost)), " --discard "))
+			WithHint("nothing has changed: configure both servers alike and try again, or accept the loss: --discard %s",
+				strings.Join(slices.Sorted(maps.Keys(lost)), " --discard "))
 	}
 	if len(changed) > 0 {
 		c.warn("clients will see different server settings: %s", strings.Join(changed, "; "))
@@ -235,7 +244,8 @@ func (c *cutoverCheck) awaitAckers(ctx context.Context, dryRun bool) (string, er
 		}
 		switch {
 		case !enough && len(others) > 0 && s.Policy.Availability == raftfsm.Strict && c.external != nil:
-			return "", coded.Refused(coded.CodeNotReady, "%s cannot acknowledge commits yet, so writes would block because availability is strict", strings.Join(others, ", ")).WithHint("`ha status` shows why")
+			return "", coded.Refused(coded.CodeNotReady, "%s cannot acknowledge commits yet, so writes would block because availability is strict",
+				strings.Join(others, ", ")).WithHint("`ha status` shows why")
 		case len(ready) > 0:
 			return "commits are acknowledged by " + strings.Join(ready, ", "), nil
 		}

@@ -156,9 +156,11 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	o := s.External
 	switch {
 	case o == nil:
-		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster does not replicate from an external source").WithHint("`ha status` shows the cluster's state")
+		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster does not replicate from an external source").
+			WithHint("`ha status` shows the cluster's state")
 	case o.Receiver != svc.ID:
-		return api.Cutover{}, coded.Busy("the cutover must run on %s, which has meanwhile become the node that replicates from %s", s.Name(o.Receiver), o.Address()).WithHint("try again")
+		return api.Cutover{}, coded.Busy("the cutover must run on %s, which has meanwhile become the node that replicates from %s",
+			s.Name(o.Receiver), o.Address()).WithHint("try again")
 	}
 	done := api.Cutover{Source: o.Address()}
 	if err := svc.mayCutOver(&s, ask.Off); err != nil {
@@ -170,7 +172,8 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 		defer cancel()
 		var err error
 		if f, err = verify.ConnectExternal(connect, o, ask.User, ask.Password); err != nil {
-			return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("use --user to name an account that may make the source read-only; if the source is permanently down: ha cutover --source-is-off")
+			return done, coded.Refused(coded.CodeNotReady, "%w", err).
+				WithHint("use --user to name an account that may make the source read-only; if the source is permanently down: ha cutover --source-is-off")
 		}
 		defer f.Close()
 	}
@@ -204,11 +207,13 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	began := time.Now()
 	rules := f.ReadOnlyRules()
 	if err := f.CloseWrites(ctx); err != nil {
-		return done, svc.reopenSource(ctx, f, o, fmt.Errorf("%s could not be made read-only: %w", o.Address(), err), "end the sessions that block SET "+rules.Variable+", or use an account that may set it, and try again")
+		return done, svc.reopenSource(ctx, f, o, fmt.Errorf("%s could not be made read-only: %w", o.Address(), err),
+			"end the sessions that block SET "+rules.Variable+", or use an account that may set it, and try again")
 	}
 	last, err := svc.awaitLastTransaction(ctx, f, ask.Timeout)
 	if err != nil {
-		return done, svc.reopenSource(ctx, f, o, fmt.Errorf("the last transaction of %s did not arrive: %w", o.Address(), err), "check the lag in `ha status` and try again")
+		return done, svc.reopenSource(ctx, f,
+			o, fmt.Errorf("the last transaction of %s did not arrive: %w", o.Address(), err), "check the lag in `ha status` and try again")
 	}
 	events, err := mysqlctl.ExternalEventStates(ctx, f)
 	if err == nil {
@@ -307,13 +312,17 @@ func (svc *Service) mayCutOver(s *raftfsm.State, off bool) error {
 	case r.Mysqld != raftfsm.MysqldRunning || c == nil || c.SQLError != "" || !c.SQLRunning:
 		return coded.Refused(coded.CodeNotReady, "the replication SQL thread of %s is not running", svc.Config.Name).WithHint("`ha status` shows why")
 	case !c.IORunning && !off:
-		return coded.Refused(coded.CodeNotReady, "the replication receiver thread of %s is not running: %s", svc.Config.Name, c.IOError).WithHint("`ha status` shows what to do; if the source is permanently down: ha cutover --source-is-off")
+		return coded.Refused(coded.CodeNotReady, "the replication receiver thread of %s is not running: %s", svc.Config.Name, c.IOError).
+			WithHint("`ha status` shows what to do; if the source is permanently down: ha cutover --source-is-off")
 	case unfit.Code == coded.CodeMaintenance:
-		return coded.Refused(unfit.Code, "%s replicates from the source, but is under maintenance", svc.Config.Name).WithHint("ha maintenance %s off", svc.Config.Name)
+		return coded.Refused(unfit.Code, "%s replicates from the source, but is under maintenance", svc.Config.Name).
+			WithHint("ha maintenance %s off", svc.Config.Name)
 	case unfit.Code != "":
-		return coded.Refused(coded.CodeNotReady, "%s replicates from the source, but cannot become the primary (%s): %s", svc.Config.Name, unfit.Code, unfit.Text).WithHint("fix that problem, or let another node replicate from the source: `ha status`")
+		return coded.Refused(coded.CodeNotReady, "%s replicates from the source, but cannot become the primary (%s): %s", svc.Config.Name,
+			unfit.Code, unfit.Text).WithHint("fix that problem, or let another node replicate from the source: `ha status`")
 	case c.Lag > cutoverLag && !off:
-		return coded.Refused(coded.CodeNotReady, "%s lags by %s, and a cutover would block writes for that long", svc.Config.Name, c.Lag.Round(time.Second)).WithHint("wait until it has caught up: `ha status`")
+		return coded.Refused(coded.CodeNotReady, "%s lags by %s, and a cutover would block writes for that long", svc.Config.Name, c.Lag.Round(time.Second)).
+			WithHint("wait until it has caught up: `ha status`")
 	case len(s.Rebuilds) > 0:
 		return coded.Busy("a rebuild is in progress").WithHint("wait until it has finished: ha rebuild status")
 	}
@@ -333,7 +342,8 @@ func (svc *Service) mayClose(ctx context.Context, f *external.Server, s *raftfsm
 	}
 	if !own.IsEmpty() {
 		return coded.Refused(coded.CodeErrant, "%s has transactions that its source lacks: %s", svc.Config.Name, own).
-			WithHint("a client has written to this node, or the source has lost its last transactions: compare the two servers. Alternatively, let another node replicate from the source: ha mysqld stop %s", svc.Config.Name)
+			WithHint("a client has written to this node, or the source has lost its last transactions: compare the two servers. "+
+				"Alternatively, let another node replicate from the source: ha mysqld stop %s", svc.Config.Name)
 	}
 	return refuseChainedSource(ctx, f, s)
 }
@@ -389,7 +399,8 @@ func (svc *Service) awaitLastTransaction(ctx context.Context, f *external.Server
 // transactions that it has received so far.
 func (svc *Service) cutOverAlone(ctx context.Context, o raftfsm.ExternalSource, done api.Cutover) (api.Cutover, error) {
 	if _, takes := probeWrites(ctx, o, false); takes {
-		return done, coded.Refused(coded.CodeNotReady, "%s is not down: it answers and accepts writes", done.Source).WithHint("leave out --source-is-off: the source is then made read-only, and nothing is lost")
+		return done, coded.Refused(coded.CodeNotReady, "%s is not down: it answers and accepts writes", done.Source).
+			WithHint("leave out --source-is-off: the source is then made read-only, and nothing is lost")
 	}
 	began := time.Now()
 	executed, err := svc.Node().Mysqld.Replica.Drain(ctx)
@@ -430,7 +441,8 @@ func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gt
 			break
 		}
 	}
-	return done, coded.Timeout("the cluster has taken over from %s, but its primary is not writable yet", done.Source).WithHint("`ha status` shows what it is waiting for")
+	return done, coded.Timeout("the cluster has taken over from %s, but its primary is not writable yet", done.Source).
+		WithHint("`ha status` shows what it is waiting for")
 }
 
 // serves reports whether the primary accepts writes. If the primary is another node, a completed promotion

@@ -27,10 +27,12 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 		o = s.External
 	}
 	if o == nil {
-		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster has never replicated from an external source").WithHint("writes can be handed back only after `ha cutover` has moved them to this cluster")
+		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster has never replicated from an external source").
+			WithHint("writes can be handed back only after `ha cutover` has moved them to this cluster")
 	}
 	if now := s.WithReceiverAsPrimary(); now.Primary != svc.ID || now.Phase != raftfsm.PhaseSettled {
-		return api.Cutover{}, coded.Busy("%s is not the primary, or a change of primary is in progress", svc.Config.Name).WithHint("try again when `ha status` shows a primary")
+		return api.Cutover{}, coded.Busy("%s is not the primary, or a change of primary is in progress", svc.Config.Name).
+			WithHint("try again when `ha status` shows a primary")
 	}
 	done := api.Cutover{Source: o.Address(), Plan: []string{
 		o.Address() + " replicates from " + svc.Config.Name + " and catches up",
@@ -39,7 +41,8 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 	}}
 	f, err := verify.ConnectExternal(ctx, o, ask.User, ask.Password)
 	if err != nil {
-		return done, coded.Refused(coded.CodeNotReady, "%w", err).WithHint("make sure that the former source is running, and use --user to name an account with all privileges on it")
+		return done, coded.Refused(coded.CodeNotReady, "%w", err).
+			WithHint("make sure that the former source is running, and use --user to name an account with all privileges on it")
 	}
 	defer f.Close()
 	if err := f.LockCutover(ctx); err != nil {
@@ -65,7 +68,8 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 		return done, nil
 	}
 	if !svc.clientWaiting() {
-		return done, coded.Timeout("the writes were not handed back to %s, because the `ha cutover` command is no longer connected", o.Address()).WithHint("that server keeps replicating from the cluster: run this command again")
+		return done, coded.Timeout("the writes were not handed back to %s, because the `ha cutover` command is no longer connected", o.Address()).
+			WithHint("that server keeps replicating from the cluster: run this command again")
 	}
 	began := time.Now()
 	if err := svc.conn.RecordHandBack(ctx, false); err != nil {
@@ -79,7 +83,8 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 	defer cancel()
 	if err := f.Await(limited, s.Floor); err != nil {
 		return done, coded.Failed("%s was not made writable: %w", o.Address(), err).
-			WithHint("the cluster is read-only and has every transaction. Repair that server and run this again, or continue with the cluster: ha cutover --source-is-off")
+			WithHint("the cluster is read-only and has every transaction. " +
+				"Repair that server and run this again, or continue with the cluster: ha cutover --source-is-off")
 	}
 	events, eventsErr := check.own.Events.EventStates(ctx) // the cluster is read-only, so the states are final
 	if err := errors.Join(f.Leave(ctx), f.OpenWrites(ctx)); err != nil {
@@ -121,7 +126,8 @@ func (svc *Service) catchUpSource(ctx context.Context, f *external.Server, o *ra
 	if ask.DryRun {
 		return nil
 	}
-	if err := f.FollowFor(ctx, mysqlctl.Source{Host: svc.Config.MySQL.Host, Port: svc.Config.MySQL.Port, User: o.User, Password: o.Password, NoTLS: o.Plain}); err != nil {
+	if err := f.FollowFor(ctx,
+		mysqlctl.Source{Host: svc.Config.MySQL.Host, Port: svc.Config.MySQL.Port, User: o.User, Password: o.Password, NoTLS: o.Plain}); err != nil {
 		return coded.Failed("make %s replicate from %s: %w", o.Address(), svc.Config.Name, err).WithHint("nothing has changed for the cluster")
 	}
 	limited, cancel := context.WithTimeout(ctx, catchUpTimeout)
@@ -156,7 +162,8 @@ func (svc *Service) awaitClosed(ctx context.Context) error {
 		case s.External != nil:
 			return nil
 		case began && s.Phase == raftfsm.PhaseSettled:
-			return coded.Busy("the cluster continues to accept writes: %s could not be made read-only in time", s.Name(s.Primary)).WithHint("`ha events` shows why; end the sessions that block the primary, and try again")
+			return coded.Busy("the cluster continues to accept writes: %s could not be made read-only in time", s.Name(s.Primary)).
+				WithHint("`ha events` shows why; end the sessions that block the primary, and try again")
 		}
 		if wait.For(ctx, pollInterval) != nil {
 			return coded.Timeout("the cluster is not read-only yet").WithHint("`ha status` shows what it is waiting for; then run this again")

@@ -27,7 +27,8 @@ func (c *cutoverCheck) otherWriters(ctx context.Context) error {
 		return coded.Failed("read the account's privileges on %s: %w", c.address, err)
 	}
 	if len(missing) > 0 {
-		return coded.Refused(coded.CodeNotReady, "the account lacks privileges that it needs to stop the writes on %s: %s", c.address, strings.Join(missing, ", ")).
+		return coded.Refused(coded.CodeNotReady,
+			"the account lacks privileges that it needs to stop the writes on %s: %s", c.address, strings.Join(missing, ", ")).
 			WithHint("grant them ON *.*, or name another account with --user")
 	}
 	exempt, err := c.external.ExemptAccounts(ctx)
@@ -36,7 +37,8 @@ func (c *cutoverCheck) otherWriters(ctx context.Context) error {
 	}
 	if len(exempt) > 0 {
 		return coded.Refused(coded.CodeNotReady, "these accounts could still write to %s while it is read-only: %s", c.address, strings.Join(exempt, ", ")).
-			WithHint("nothing has changed: on the server that accepts writes, run REVOKE READ_ONLY ADMIN ON *.* FROM %s (or from its role), or lock or drop the account; do the same for each, and try again", exempt[0])
+			WithHint("nothing has changed: on the server that accepts writes, run REVOKE READ_ONLY ADMIN ON *.* FROM %s (or from its role), "+
+				"or lock or drop the account; do the same for each, and try again", exempt[0])
 	}
 	monitor, err := c.external.MaxScale(ctx)
 	if err != nil {

@@ -41,7 +41,8 @@ func account(node raftfsm.NodeID) string { return "repl_" + string(node) }
 
 func (svc *service) server() (*mysqlctl.Server, error) {
 	if !svc.MysqldRuns() || svc.Node().Admin == nil {
-		return nil, coded.Refused(coded.CodeMysqldDown, "mysqld is not running on %s", svc.Config.Name).WithHint("follow the advice of `ha status`, and try again")
+		return nil, coded.Refused(coded.CodeMysqldDown, "mysqld is not running on %s", svc.Config.Name).
+			WithHint("follow the advice of `ha status`, and try again")
 	}
 	return svc.Node().Admin, nil
 }
@@ -87,7 +88,8 @@ func (svc *service) checkNextStart(ctx context.Context, ownAddress string) error
 		return coded.Refused(coded.CodeNotReady, "mysqld might not start again: %w", err).WithHint("correct my.cnf or mysql.options, and try again")
 	}
 	if len(next.Changes) > 0 {
-		return coded.Refused(coded.CodeRestartPending, "a restart is pending: %s", next.Changes.String()).WithHint("run `ha mysqld restart --pending`, and try again")
+		return coded.Refused(coded.CodeRestartPending, "a restart is pending: %s", next.Changes.String()).
+			WithHint("run `ha mysqld restart --pending`, and try again")
 	}
 	return nil
 }
@@ -132,7 +134,8 @@ func (svc *service) prepareReplica(ctx context.Context, server *mysqlctl.Server,
 			WithHint("try again when it has caught up; if the primary lacks these events: ha rebuild --node %s", self.Name)
 	}
 	if _, err := rpc.Call[struct{}](ctx, svc.HTTP, primary.Address, api.PathDepartureAccount, svc.ID); err != nil {
-		return nil, coded.Failed("create a replication account on %s: %w", primary.Name, err).WithHint("check that it accepts writes and runs this release of ha, and try again")
+		return nil, coded.Failed("create a replication account on %s: %w", primary.Name, err).
+			WithHint("check that it accepts writes and runs this release of ha, and try again")
 	}
 	return &src, nil
 }

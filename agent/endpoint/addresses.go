@@ -39,8 +39,14 @@ func NewAddresses(env *component.Env) *Addresses {
 	if len(svc.Config.Addresses) == 0 {
 		return nil
 	}
-	svc.mover = address.New(address.Config{Addresses: svc.Config.Addresses, Env: svc.addressEnv, State: filepath.Join(svc.Config.DataDir, statefile.Addresses.Name),
-		Record: svc.Cluster.Record, Changed: svc.ReportNow, Log: svc.Log})
+	svc.mover = address.New(address.Config{
+		Addresses: svc.Config.Addresses,
+		Env:       svc.addressEnv,
+		State:     filepath.Join(svc.Config.DataDir, statefile.Addresses.Name),
+		Record:    svc.Cluster.Record,
+		Changed:   svc.ReportNow,
+		Log:       svc.Log,
+	})
 	return svc
 }
 

@@ -200,8 +200,10 @@ func (svc *VIP) CheckUnused(ctx context.Context) error {
 	case err != nil:
 		return coded.Failed("check whether the virtual IP is in use: %w", err)
 	case len(claims) > 0:
-		return coded.Refused(coded.CodeVIPAnswers, "another host has the virtual IP %s: a cluster already exists, or the address is used for something else", claims[0]).
-			WithHint("to join its cluster start the agent with --join and the address of one of its agents; to bootstrap a new cluster choose another virtual IP")
+		return coded.Refused(coded.CodeVIPAnswers,
+			"another host has the virtual IP %s: a cluster already exists, or the address is used for something else", claims[0]).
+			WithHint("to join its cluster start the agent with --join and the address of one of its agents; " +
+				"to bootstrap a new cluster choose another virtual IP")
 	}
 	return nil
 }

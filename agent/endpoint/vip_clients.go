@@ -46,7 +46,8 @@ func (svc *VIP) shareConnected(ctx context.Context) {
 				return m.ID == svc.ID || ok && maps.EqualFunc(was, now, slices.Equal[[]uint16])
 			})
 			delivered := rpc.FanOut(behind, func(m raftfsm.Member) bool {
-				_, err := rpc.CallWithin[struct{}](ctx, connectedEvery, svc.HTTP, m.Address, api.PathConnected, api.Connected{VIP: v.Addr, Port: port, Clients: now})
+				_, err := rpc.CallWithin[struct{}](ctx,
+					connectedEvery, svc.HTTP, m.Address, api.PathConnected, api.Connected{VIP: v.Addr, Port: port, Clients: now})
 				return err == nil || errors.Is(err, rpc.ErrNotFound) // an earlier release lacks the route
 			})
 			for i, m := range behind {

@@ -73,7 +73,8 @@ func (cp *Comparer) handler(w *Watcher, done func(context.Context, time.Time, ap
 func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, send func(api.VerifyNote)) (api.VerifyResult, error) {
 	s := cp.Cluster.State().WithReceiverAsPrimary()
 	if s.Primary != cp.ID || s.Phase != raftfsm.PhaseSettled {
-		return api.VerifyResult{}, coded.Busy("%s is not the primary, or a change of primary is in progress", cp.Config.Name).WithHint("try again when `ha status` shows a primary")
+		return api.VerifyResult{}, coded.Busy("%s is not the primary, or a change of primary is in progress", cp.Config.Name).
+			WithHint("try again when `ha status` shows a primary")
 	}
 	c := verify.Comparer{Primary: cp.Config.Name, Tables: q.Tables, Share: q.Share, Progress: send}
 	var open []api.Difference

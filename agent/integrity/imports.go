@@ -113,7 +113,8 @@ func (w *Watcher) advance(ctx context.Context, s *raftfsm.State, r *raftfsm.Repo
 		if l.Break != nil && l.Break.Code == coded.CodeGTIDReset { // an import often follows a reset, and does not undo it
 			found.Code, found.Text = l.Break.Code, l.Break.Text
 		}
-		w.cfg.Log.Warn("a change bypassed the binary log, so this server's data may differ from other servers with the same GTID set", "code", found.Code, "why", found.Text)
+		w.cfg.Log.Warn("a change bypassed the binary log, so this server's data may differ from other servers with the same GTID set",
+			"code", found.Code, "why", found.Text)
 		w.beginLoad()
 		defer w.cfg.Notify()
 	}

@@ -62,7 +62,10 @@ func (svc *service) Problems() (out []raftfsm.Problem) {
 		if s := svc.Cluster.State(); s.External != nil && s.WithReceiverAsPrimary().Primary == svc.ID {
 			why += "; to compare it with its source, " + accountHint
 		}
-		out = append(out, raftfsm.Problem{Code: coded.CodeUnverified, Text: "its data has not been verified against the primary, so it does not acknowledge commits: " + why})
+		out = append(out, raftfsm.Problem{
+			Code: coded.CodeUnverified,
+			Text: "its data has not been verified against the primary, so it does not acknowledge commits: " + why,
+		})
 	}
 	if svc.watcher == nil {
 		return out
@@ -101,11 +104,18 @@ func integrityProblems(s *raftfsm.State, self raftfsm.NodeID, w *Watcher) (out [
 		out = append(out, raftfsm.Problem{Code: b.Code, Text: b.Text + ": the other members do not have this server's data"})
 	}
 	if found := w.Differences(); len(found) > 0 {
-		out = append(out, raftfsm.Problem{Code: coded.CodeUnlogged, Text: strings.Join(found, "; ") + ". The cause is a write that bypassed the binary log (sql_log_bin=0). " +
-			"Repeat the write with binary logging on, or rebuild the other nodes from the node that has it (ha rebuild --node NODE --from NODE). `ha verify --data` lists the differences, and clears this problem if there are none"})
+		out = append(out, raftfsm.Problem{
+			Code: coded.CodeUnlogged,
+			Text: strings.Join(found, "; ") + ". The cause is a write that bypassed the binary log (sql_log_bin=0). " +
+				"Repeat the write with binary logging on, or rebuild the other nodes from the node that has it (ha rebuild --node NODE --from " +
+				"NODE). `ha verify --data` lists the differences, and clears this problem if there are none",
+		})
 	}
 	if i.Loading != "" {
-		out = append(out, raftfsm.Problem{Code: coded.CodeLoading, Text: "this node cannot be a donor, because a data load that bypasses the binary log may be running: " + i.Loading})
+		out = append(out, raftfsm.Problem{
+			Code: coded.CodeLoading,
+			Text: "this node cannot be a donor, because a data load that bypasses the binary log may be running: " + i.Loading,
+		})
 	}
 	return out
 }

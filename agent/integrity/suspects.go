@@ -251,7 +251,11 @@ func (c Comparison) Found(s *raftfsm.State, id raftfsm.NodeID, difference string
 	case difference == "" && !c.loading && w.Integrity().Loading == "" && !w.loadedSince(c.loads):
 		w.dropSuspects(func(x suspect) bool { return x.Node == id })
 	case difference != "" && !known:
-		x := suspect{Gap: raftfsm.Gap{Node: id, Kind: raftfsm.GapCompared, Text: s.Name(id) + " differs from " + s.Name(w.cfg.Self) + "; first difference: " + difference}}
+		x := suspect{Gap: raftfsm.Gap{
+			Node: id,
+			Kind: raftfsm.GapCompared,
+			Text: s.Name(id) + " differs from " + s.Name(w.cfg.Self) + "; first difference: " + difference,
+		}}
 		w.update(func(l *ledger) { l.Suspects = append(slices.Clip(l.Suspects), x) })
 	}
 	w.cfg.Notify()

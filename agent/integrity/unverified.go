@@ -123,7 +123,8 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 	case len(result.Differences) > 0:
 		again = retryAfterDifference
 		d := result.Differences[0]
-		reason = strings.TrimSpace("first difference: "+d.Schema+", "+d.Object+" "+d.Range) + ": " + d.Text + ". Rebuild the node (ha rebuild --node " + svc.Config.Name + " --from best), or repair the data; it is compared again automatically"
+		reason = strings.TrimSpace("first difference: "+d.Schema+", "+d.Object+" "+d.Range) + ": " + d.Text +
+			". Rebuild the node (ha rebuild --node " + svc.Config.Name + " --from best), or repair the data; it is compared again automatically"
 	case len(result.Open) > 0:
 		reason = "the comparison is incomplete: " + result.Open[0].Text
 	case purgeErr != nil:

@@ -132,7 +132,8 @@ func (svc *service) save() error {
 }
 
 func describe(lost gtid.Set) string {
-	return fmt.Sprintf("a failover may have lost confirmed commits: KILL QUERY or KILL ended their wait for an acknowledgement on this former primary, and its successor lacks %s", lost)
+	return fmt.Sprintf("a failover may have lost confirmed commits: "+
+		"KILL QUERY or KILL ended their wait for an acknowledgement on this former primary, and its successor lacks %s", lost)
 }
 
 func (svc *service) Problems() []raftfsm.Problem {

@@ -104,7 +104,8 @@ func (s ownServer) Start(ctx context.Context) error {
 		}
 	}
 	if _, err := config.Lookup(config.DefaultMySQLUser); err == nil && m.User == "root" && m.UserFound {
-		s.log.Warn("mysqld runs as root because root owns its data or user mysql cannot access them; to change that, set mysql.user = \"mysql\"", "dir", m.DataDir)
+		s.log.Warn("mysqld runs as root because root owns its data or user mysql cannot access them; to change that, set mysql.user = \"mysql\"",
+			"dir", m.DataDir)
 	}
 	if err := host.LinkSocket(m); err != nil {
 		s.log.Warn("mysqld's socket is not at the path in my.cnf, so clients will not find it", "err", err)

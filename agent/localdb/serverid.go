@@ -53,8 +53,10 @@ func (ids *ServerIDs) claim(ctx context.Context, server Base) error {
 		ids.Wanted.Store(id)
 		defer ids.Wanted.Store(0)
 		if other := ids.memberWithID(ctx, id); other != "" {
-			return coded.Refused(coded.CodeServerID, "the mysqld of %s has server_id %d as well, and replicas with the same server_id disconnect each other", other, id).
-				WithHint("set another server_id in this server's my.cnf, or remove it so that ha generates one. mysql.server_id in the agent's configuration takes precedence")
+			return coded.Refused(coded.CodeServerID,
+				"the mysqld of %s has server_id %d as well, and replicas with the same server_id disconnect each other", other, id).
+				WithHint("set another server_id in this server's my.cnf, or remove it so that ha generates one. " +
+					"mysql.server_id in the agent's configuration takes precedence")
 		}
 	}
 	ids.Used.Store(id)
@@ -121,7 +123,8 @@ type recordedEvents struct {
 func (r recordedEvents) EnableEvents(ctx context.Context) error {
 	unknown, err := r.events.RestoreEvents(ctx)
 	if len(unknown) > 0 {
-		r.cluster.Record("events stay disabled because their state on the previous primary is unknown (ALTER EVENT ... ENABLE starts them): " + coded.List(unknown))
+		r.cluster.Record("events stay disabled because their state on the previous primary is unknown (ALTER EVENT ... ENABLE starts them): " +
+			coded.List(unknown))
 	}
 	return err
 }

@@ -31,7 +31,9 @@ import (
 // bootstrapCluster creates a new cluster with this node as its only member.
 func (svc *Service) bootstrapCluster(ctx context.Context) error {
 	if id, named := host.ClusterOfData(svc.Config.MySQL.DataDir); named {
-		return coded.Refused(coded.CodeNotEmpty, "%s holds the data of cluster %s, and this agent's data_dir is new: refusing to bootstrap another cluster on these data", svc.Config.MySQL.DataDir, cmp.Or(id, "(ID unknown until mysqld runs)")).
+		return coded.Refused(coded.CodeNotEmpty,
+			"%s holds the data of cluster %s, and this agent's data_dir is new: refusing to bootstrap another cluster on these data",
+			svc.Config.MySQL.DataDir, cmp.Or(id, "(ID unknown until mysqld runs)")).
 			WithHint("start this agent with --join and the address of an agent of that cluster")
 	}
 	if s := host.UserSchemas(svc.Config.MySQL.DataDir); len(s) > 0 && !svc.bootstrapRequested() {
@@ -51,14 +53,24 @@ func (svc *Service) bootstrapCluster(ctx context.Context) error {
 	if svc.Cluster.ClusterID() != "" || svc.conn.Raft.Barrier(ctx) == nil && svc.Cluster.ClusterID() != "" {
 		return nil // already bootstrapped
 	}
-	if svc.Config.Found && !svc.inspected && (len(host.UserSchemas(svc.Config.MySQL.DataDir)) > 0 || mayBeReplica(svc.Config.MySQL.DataDir, true)) { // an earlier bootstrap was interrupted
+	// An earlier bootstrap was interrupted.
+	if svc.Config.Found && !svc.inspected && (len(host.UserSchemas(svc.Config.MySQL.DataDir)) > 0 || mayBeReplica(svc.Config.MySQL.DataDir, true)) {
 		if err := svc.checkExistingData(ctx); err != nil {
 			return err
 		}
 	}
 	policy := raftfsm.DefaultPolicy()
 	m := svc.member()
-	c := raftfsm.Command{Kind: raftfsm.CmdBootstrap, Cluster: host.RandomHex(8), Policy: &policy, AgentPassword: host.RandomHex(16), Member: &m, External: svc.external, Level: raftfsm.LevelCurrent, At: time.Now().UnixMilli()}
+	c := raftfsm.Command{
+		Kind:          raftfsm.CmdBootstrap,
+		Cluster:       host.RandomHex(8),
+		Policy:        &policy,
+		AgentPassword: host.RandomHex(16),
+		Member:        &m,
+		External:      svc.external,
+		Level:         raftfsm.LevelCurrent,
+		At:            time.Now().UnixMilli(),
+	}
 	if f := svc.installed.flavor(ctx); f != nil {
 		c.Flavor = *f
 	}
@@ -152,8 +164,10 @@ func (svc *Service) checkBeforeBootstrap(ctx context.Context) (joined bool, err 
 	case err != nil:
 		return false, err
 	case addr != "" && (svc.bootstrapRequested() || id != "" && p.Cluster != "" && id != p.Cluster):
-		return false, coded.Refused(coded.CodeClusterLives, "cluster %s is running and has this host as a member, according to %s at %s", cmp.Or(p.Cluster, "(unknown)"), cmp.Or(p.Name, "the agent"), addr).
-			WithHint("to rejoin that cluster, start the agent with --join %s; to bootstrap a new cluster, first remove this host from the running one (ha remove NODE --gone)", addr)
+		return false, coded.Refused(coded.CodeClusterLives, "cluster %s is running and has this host as a member, according to %s at %s",
+			cmp.Or(p.Cluster, "(unknown)"), cmp.Or(p.Name, "the agent"), addr).
+			WithHint("to rejoin that cluster, start the agent with --join %s; "+
+				"to bootstrap a new cluster, first remove this host from the running one (ha remove NODE --gone)", addr)
 	case addr != "":
 		svc.Log.Info("this host is a member of a running cluster: joining it instead of bootstrapping", "cluster", p.Cluster, "seed", addr)
 		return true, svc.joinBack(ctx, addr)
@@ -204,7 +218,8 @@ func (svc *Service) checkExistingData(ctx context.Context) error {
 	c := svc.Config.MySQL
 	if pid, running := process.DataLockedBy(c.DataDir); running {
 		return coded.Refused(coded.CodeMysqldRunning, "a mysqld (process %d) is running on %s", pid, c.DataDir).
-			WithHint("the agent starts mysqld itself: stop this mysqld, make sure that nothing restarts it (systemctl disable mysql), and start the agent again")
+			WithHint("the agent starts mysqld itself: stop this mysqld, make sure that nothing restarts it (systemctl disable mysql), " +
+				"and start the agent again")
 	}
 	if addr, err := netip.ParseAddr(c.Host); err == nil && host.Accepts(host.Listeners("/proc/net/tcp", "/proc/net/tcp6")[c.Port], addr) {
 		return coded.Refused(coded.CodeMysqldRunning, "port %d of %s is already in use, probably by another mysqld", c.Port, c.Host).
@@ -248,12 +263,24 @@ func (svc *Service) detectSource(ctx context.Context) error {
 		defer cancel()
 		waits, err := sourceWaits(ctx, src)
 		if err != nil {
-			return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start the source, or check that it accepts this replica's replication user and password")
+			return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).
+				WithHint("start the source, or check that it accepts this replica's replication user and password")
 		}
-		svc.external = &raftfsm.ExternalSource{Host: src.Host, Port: src.Port, User: src.User, Password: src.Password, Plain: src.NoTLS, Acks: waits, Receiver: svc.ID}
+		svc.external = &raftfsm.ExternalSource{
+			Host:     src.Host,
+			Port:     src.Port,
+			User:     src.User,
+			Password: src.Password,
+			Plain:    src.NoTLS,
+			Acks:     waits,
+			Receiver: svc.ID,
+		}
 	case replicates:
-		return coded.Refused(coded.CodeIsReplica, "the server on %s is a replica of %s:%d: as a cluster's primary it would accept writes that never reach its source", c.DataDir, r.SourceHost, r.SourcePort).
-			WithHint("to take over from its source, start the agent with --follow (docs/start/migrate.md); to detach it from its source permanently, start mysqld manually, run STOP REPLICA; RESET REPLICA ALL; stop mysqld, and start the agent again")
+		return coded.Refused(coded.CodeIsReplica,
+			"the server on %s is a replica of %s:%d: as a cluster's primary it would accept writes that never reach its source",
+			c.DataDir, r.SourceHost, r.SourcePort).
+			WithHint("to take over from its source, start the agent with --follow (docs/start/migrate.md); " +
+				"to detach it from its source permanently, start mysqld manually, run STOP REPLICA; RESET REPLICA ALL; stop mysqld, and start the agent again")
 	case svc.Config.Follow:
 		return coded.Refused(coded.CodeNoReplica, "the server on %s has no replication source that a cluster could follow", c.DataDir).
 			WithHint("start the agent with --follow on a replica, or with --found on a server that is to be the primary")

@@ -54,7 +54,8 @@ func (svc *Service) refuseAsCopy(why string) error {
 
 func (svc *Service) copyError(why string) error {
 	return coded.Refused(coded.CodeSameID, "%s", why).
-		WithHint("to add this host, give it a new data_dir and a name of its own; if it replaces the other host, switch that off for good and delete %s", svc.copyPath())
+		WithHint("to add this host, give it a new data_dir and a name of its own; if it replaces the other host, switch that off for good and delete %s",
+			svc.copyPath())
 }
 
 func (svc *Service) copyPath() string { return filepath.Join(svc.Config.DataDir, copyFile) }

@@ -67,8 +67,11 @@ func (svc *Service) awaitInitialHosts(ctx context.Context) error {
 			return r.err
 		}
 		if r.member != "" && restored(svc.Config.MySQL.DataDir) {
-			return coded.Refused(coded.CodeClusterLives, "this host's data were restored for a new cluster, but the agent at %s, which this host would join, already belongs to a running cluster", r.member).
-				WithHint("to bootstrap the new cluster, stop the other agents and move their data_dir and mysql.data_dir away; to join the running one, restore without --found")
+			return coded.Refused(coded.CodeClusterLives,
+				"this host's data were restored for a new cluster, but the agent at %s, which this host would join, already belongs to a running cluster",
+				r.member).
+				WithHint("to bootstrap the new cluster, stop the other agents and move their data_dir and mysql.data_dir away; " +
+					"to join the running one, restore without --found")
 		}
 		if r.member != "" {
 			return svc.joinBack(ctx, r.member)

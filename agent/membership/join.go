@@ -79,7 +79,8 @@ func (svc *Service) join(ctx context.Context, known ...string) error {
 	}
 	req := svc.joinRequest(ctx, dataOf)
 	if named && dataOf == "" {
-		svc.Log.Warn("MySQL's data directory was used by an ha cluster, but that cluster's ID cannot be read until mysqld runs", "dir", svc.Config.MySQL.DataDir)
+		svc.Log.Warn("MySQL's data directory was used by an ha cluster, but that cluster's ID cannot be read until mysqld runs",
+			"dir", svc.Config.MySQL.DataDir)
 	}
 	warnAt := time.Now().Add(noBootstrapWarnAfter)
 	for {
@@ -254,7 +255,8 @@ func (svc *Service) checkSeeds(ctx context.Context) error {
 			case p.Cluster == s.Cluster || member:
 				return nil
 			default:
-				other = coded.Refused(coded.CodeOtherCluster, "%s belongs to cluster %s, but this agent's data_dir %s belongs to cluster %s", seed, p.Cluster, svc.Config.DataDir, s.Cluster).
+				other = coded.Refused(coded.CodeOtherCluster, "%s belongs to cluster %s, but this agent's data_dir %s belongs to cluster %s",
+					seed, p.Cluster, svc.Config.DataDir, s.Cluster).
 					WithHint("point --join at this agent's own cluster, or start the agent with a new data_dir")
 			}
 		}

@@ -22,8 +22,14 @@ func (svc *Service) metricsInput() metrics.Input {
 		}
 	}
 	leader, _ := svc.conn.Raft.Leader()
-	in.Raft = metrics.Raft{Leader: leader != "", Leads: svc.conn.Raft.IsLeader(), Full: svc.conn.Raft.DiskFull() != nil, Term: svc.conn.Raft.Term(), Applied: svc.conn.Raft.AppliedIndex(),
-		Voter: slices.ContainsFunc(svc.conn.RaftServers(), func(r raftfsm.RaftServer) bool { return r.ID == svc.ID && r.Voter })}
+	in.Raft = metrics.Raft{
+		Leader:  leader != "",
+		Leads:   svc.conn.Raft.IsLeader(),
+		Full:    svc.conn.Raft.DiskFull() != nil,
+		Term:    svc.conn.Raft.Term(),
+		Applied: svc.conn.Raft.AppliedIndex(),
+		Voter:   slices.ContainsFunc(svc.conn.RaftServers(), func(r raftfsm.RaftServer) bool { return r.ID == svc.ID && r.Voter }),
+	}
 	in.Cluster = svc.clusterMetrics()
 	return in
 }

@@ -49,7 +49,9 @@ type Service struct {
 }
 
 // New returns the monitoring service. components lists the agent's components; each [Measurer] among them adds metrics.
-func New(env *component.Env, conn *cluster.Conn, secrets func() wire.Secrets, status func(context.Context) (api.Status, error), components func() []component.Component) *Service {
+func New(
+	env *component.Env, conn *cluster.Conn, secrets func() wire.Secrets, status func(context.Context) (api.Status, error), components func() []component.Component,
+) *Service {
 	svc := &Service{Env: env, conn: conn, secrets: secrets, clusterStatus: status, components: components}
 	svc.pages = env.Expendable.Add("the status page and the metrics", env.Log)
 	svc.Metrics = metrics.New(svc.metricsInput)
@@ -72,8 +74,16 @@ func (svc *Service) Run(ctx context.Context) error {
 		state := svc.Cluster.State()
 		return status.Complete(&state, st), err
 	}
-	s := web.New(web.Config{Pages: svc.pages, Token: svc.token(), TLS: svc.tlsConfig(), Node: svc.cachedNode(), Status: withVerdict, Log: svc.Log, Metrics: svc.Metrics.Handler(svc.Log),
-		Events: func() api.Events { e, _ := svc.conn.Events(svc.Cluster.State(), "", url.Values{}); return e }})
+	s := web.New(web.Config{
+		Pages:   svc.pages,
+		Token:   svc.token(),
+		TLS:     svc.tlsConfig(),
+		Node:    svc.cachedNode(),
+		Status:  withVerdict,
+		Log:     svc.Log,
+		Metrics: svc.Metrics.Handler(svc.Log),
+		Events:  func() api.Events { e, _ := svc.conn.Events(svc.Cluster.State(), "", url.Values{}); return e },
+	})
 	component.RunAll(ctx,
 		func(ctx context.Context) { svc.handOvers.run(ctx, svc.Cluster.Watch) },
 		svc.serving("http.listen", func(c *config.Config) string { return c.HTTP.Listen }, s.Serve),

@@ -167,7 +167,8 @@ func (e *executor) admit(ctx context.Context, o raftfsm.Order) (context.Context,
 		return nil, nil, err
 	case verdict == lease.Stale:
 		e.mu.Unlock()
-		return nil, nil, coded.Refused(coded.CodeStaleToken, "the order's token %s is stale: this node has already accepted token %s", o.Token, e.tokens.Now().Token)
+		return nil, nil, coded.Refused(coded.CodeStaleToken,
+			"the order's token %s is stale: this node has already accepted token %s", o.Token, e.tokens.Now().Token)
 	case e.token != o.Token:
 		e.cancel(errSuperseded)
 		e.token = o.Token

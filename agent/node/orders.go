@@ -270,7 +270,8 @@ func (e *executor) requestGrant(ctx context.Context, epoch uint64) error {
 	case err != nil:
 		return coded.Refused(coded.CodeNoGrant, "cannot get the primary's lease from the coordinator: %w", err)
 	case g.Primary != e.cfg.ID || g.Epoch != epoch || g.Lease <= 0:
-		return coded.Refused(coded.CodeNoGrant, "no lease for epoch %d was granted to this node (the coordinator's reply: epoch %d, primary %q, lease %s)", epoch, g.Epoch, g.Primary, g.Lease)
+		return coded.Refused(coded.CodeNoGrant,
+			"no lease for epoch %d was granted to this node (the coordinator's reply: epoch %d, primary %q, lease %s)", epoch, g.Epoch, g.Primary, g.Lease)
 	case e.lease.Held() != epoch:
 		return coded.Refused(coded.CodeNoGrant, "the lease for epoch %d had already expired when the coordinator's reply arrived", epoch)
 	}
@@ -427,7 +428,8 @@ func (e *executor) depose(ctx context.Context) error {
 		if ctx.Err() != nil || !e.fence.MustKill(err) || merelyRefused {
 			return err
 		}
-		if killed := e.sup.KillFor(ctx, supervisor.KillNotFenced, fmt.Errorf("this former primary must become a replica, but cannot be made read-only: %w", err)); killed != nil {
+		if killed := e.sup.KillFor(ctx, supervisor.KillNotFenced,
+			fmt.Errorf("this former primary must become a replica, but cannot be made read-only: %w", err)); killed != nil {
 			return errors.Join(err, killed)
 		}
 		e.fence.Disarm(gen)
@@ -543,7 +545,8 @@ func (e *executor) truncateBinlog(ctx context.Context, o raftfsm.Order) error {
 	case err != nil:
 		return err
 	case done.AtStart: // only a start within this order does it, so ctx must last until then
-		e.log.Info("mysqld will truncate the unacknowledged transactions when it starts", "gtid", done.Removed, "transactions", done.Transactions, "copy", done.Copy)
+		e.log.Info("mysqld will truncate the unacknowledged transactions when it starts",
+			"gtid", done.Removed, "transactions", done.Transactions, "copy", done.Copy)
 	case done.Transactions > 0:
 		e.log.Info("unacknowledged transactions cut off", "gtid", done.Removed, "transactions", done.Transactions, "copy", done.Copy)
 	}

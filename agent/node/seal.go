@@ -175,7 +175,8 @@ func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.
 		if !kill {
 			return err
 		}
-		if err := e.sup.KillFor(ctx, supervisor.KillNotSealed, fmt.Errorf("a failover is waiting for the replication I/O thread to stop: %w", err)); err != nil {
+		if err := e.sup.KillFor(ctx,
+			supervisor.KillNotSealed, fmt.Errorf("a failover is waiting for the replication I/O thread to stop: %w", err)); err != nil {
 			return err
 		}
 		if err := e.sup.EnsureUp(ctx); err != nil {

@@ -122,7 +122,8 @@ func (m *Message) env() []string {
 		"HA_ID=" + m.ID, "HA_EVENT=" + string(m.Event), "HA_CODE=" + m.Code, "HA_SEVERITY=" + string(m.Severity),
 		"HA_NODE=" + m.Node, "HA_TEXT=" + m.Text, "HA_WHAT=" + m.What, "HA_NEXT=" + m.Next, "HA_SINCE=" + m.Since.Format(time.RFC3339),
 		"HA_PRIMARY=" + m.Primary, "HA_FORMER_PRIMARY=" + m.Former, "HA_OUTAGE_MS=" + strconv.FormatInt(m.Outage, 10),
-		"HA_CLUSTER=" + m.Cluster, "HA_CLUSTER_NAME=" + m.Name, "HA_BY=" + m.By, "HA_HEALTH=" + string(m.Health), "HA_OUTLOOK=" + m.Outlook, "HA_UNTIL=" + until,
+		"HA_CLUSTER=" + m.Cluster,
+		"HA_CLUSTER_NAME=" + m.Name, "HA_BY=" + m.By, "HA_HEALTH=" + string(m.Health), "HA_OUTLOOK=" + m.Outlook, "HA_UNTIL=" + until,
 	}
 }
 

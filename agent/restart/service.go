@@ -305,7 +305,8 @@ func (svc *Service) started(ctx context.Context) (mysqlctl.Started, error) {
 	}
 	st, err := n.Admin.Options.Started(ctx)
 	if err != nil {
-		return st, coded.Failed("cannot determine mysqld's startup options: %w", err).WithHint("See mysql.defaults_file and mysql.options in the configuration of %s.", svc.Config.Name)
+		return st, coded.Failed("cannot determine mysqld's startup options: %w", err).
+			WithHint("See mysql.defaults_file and mysql.options in the configuration of %s.", svc.Config.Name)
 	}
 	return st, nil
 }

@@ -81,7 +81,8 @@ func (svc *Service) validate(ctx context.Context, n component.Node) error {
 	defer cancel()
 	err := server.Options.ValidateConfig(ctx)
 	if errors.Is(err, mysqlctl.ErrInvalidConfig) {
-		return coded.Refused(coded.CodeMysqldConfig, "%s was not restarted: %w", svc.Config.Name, err).WithHint("%s", codes.Do(coded.CodeMysqldConfig, svc.Config.Name))
+		return coded.Refused(coded.CodeMysqldConfig, "%s was not restarted: %w", svc.Config.Name, err).
+			WithHint("%s", codes.Do(coded.CodeMysqldConfig, svc.Config.Name))
 	}
 	if err != nil {
 		svc.warn("mysqld's configuration could not be checked: " + err.Error())
@@ -112,7 +113,8 @@ func (svc *Service) awaitAckers(ctx context.Context, do string) (Cluster, error)
 		if late {
 			name := svc.Config.Name
 			return c, coded.Busy("%s was not restarted: %s does not acknowledge commits yet, and too few other replicas do", name, v.WaitFor).
-				WithHint("Try again when `ha status` shows that %s acknowledges. To restart regardless: `ha mysqld stop %s`, then `ha mysqld start %[2]s`.", v.WaitFor, name)
+				WithHint("Try again when `ha status` shows that %s acknowledges. To restart regardless: `ha mysqld stop %s`, then `ha mysqld start %[2]s`.",
+					v.WaitFor, name)
 		}
 		svc.doing("waiting until " + v.WaitFor + " acknowledges again")
 		svc.stops.announced.without(func() { wait.Sleep(ctx, restartPoll+rand.N(restartPoll)) })

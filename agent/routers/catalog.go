@@ -129,7 +129,8 @@ func (s *Service) checkCatalog(ctx context.Context, c *cataloger, to []*router) 
 	limited, cancel := context.WithTimeout(ctx, catalogTimeout)
 	defer cancel()
 	reading, err := s.readCatalog(limited, epoch != 0 && (epoch != c.current.Epoch || c.current.Err != ""))
-	if ctx.Err() != nil || epoch == c.current.Epoch && (errors.Is(err, mysqlctl.ErrNotRunning) || conn.LostConnection(err) || errors.As(err, new(*net.OpError))) {
+	if ctx.Err() != nil ||
+		epoch == c.current.Epoch && (errors.Is(err, mysqlctl.ErrNotRunning) || conn.LostConnection(err) || errors.As(err, new(*net.OpError))) {
 		return // routers need the last catalog of a primary that has crashed
 	}
 	changed := c.update(epoch, reading, err, time.Now())

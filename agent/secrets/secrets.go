@@ -83,12 +83,14 @@ func (s *Service) step(ctx context.Context, ask api.SecretStep) (api.SecretState
 	}
 	next, ok := afterStep(s.now, ask.Do, ask.Secret)
 	if !ok {
-		return api.SecretState{}, coded.Refused(coded.CodeSecretStep, "%s cannot perform this step of the secret rotation, because another rotation is in progress", name).
+		return api.SecretState{}, coded.Refused(coded.CodeSecretStep,
+			"%s cannot perform this step of the secret rotation, because another rotation is in progress", name).
 			WithHint("repeat `ha secret rotate`: it resumes where it stopped")
 	}
 	if next != s.now {
 		if err := s.reseal(ctx, ask.Do, next); err != nil {
-			return api.SecretState{}, coded.Failed("%s cannot encrypt the stored credentials with the new secret: %w", name, err).WithHint("repeat `ha secret rotate` when the cluster has a coordinator and that host can write to its data_dir")
+			return api.SecretState{}, coded.Failed("%s cannot encrypt the stored credentials with the new secret: %w", name, err).
+				WithHint("repeat `ha secret rotate` when the cluster has a coordinator and that host can write to its data_dir")
 		}
 		if err := s.use(next, ask.Stored); err != nil {
 			return api.SecretState{}, coded.Failed("%s: %w", name, err).WithHint("fix the error, then repeat `ha secret rotate`")
@@ -157,7 +159,10 @@ func (s *Service) Problems() []raftfsm.Problem {
 	if s.now.Next == "" && s.now.Last == "" || time.Since(s.since) < rotationGrace {
 		return nil
 	}
-	return []raftfsm.Problem{{Code: coded.CodeSecretHalf, Text: "a rotation of the cluster's secret is unfinished, and two secrets are valid: repeat `ha secret rotate`"}}
+	return []raftfsm.Problem{{
+		Code: coded.CodeSecretHalf,
+		Text: "a rotation of the cluster's secret is unfinished, and two secrets are valid: repeat `ha secret rotate`",
+	}}
 }
 
 // replaceable fails if a file cannot be replaced by a rename.

@@ -94,7 +94,11 @@ func checkEngines(ctx context.Context, mysqld, version string) (all []raftfsm.En
 	fl, err := detect.ForVersion(version)
 	onlyTools := err == nil && !fl.Has(flavor.Clone)
 	if onlyTools {
-		all = append(all, raftfsm.EngineReport{Engine: raftfsm.EngineClone, Unavailable: fl.Product() + " " + fl.Series() + " has no CLONE: omit --engine", Inapplicable: true})
+		all = append(all, raftfsm.EngineReport{
+			Engine:       raftfsm.EngineClone,
+			Unavailable:  fl.Product() + " " + fl.Series() + " has no CLONE: omit --engine",
+			Inapplicable: true,
+		})
 	}
 	for _, e := range engine.All {
 		r := raftfsm.EngineReport{Engine: raftfsm.Engine(e.Name), Inapplicable: onlyTools && e.Name != fl.CopyTool()}

@@ -90,7 +90,12 @@ func (svc *service) visit(ctx context.Context, self, witness raftfsm.Member) err
 	ips, err := svc.Names.Lookup(limited, witness.MySQLHost)
 	for _, ip := range ips {
 		attempt, cancel := context.WithTimeout(ctx, timeout)
-		err = mysqlctl.LogIn(attempt, svc.Dial, mysqlctl.Source{Host: ip.String(), Port: witness.MySQLPort, User: self.ReplicationUser(), Password: self.ReplicationPassword}, verify)
+		err = mysqlctl.LogIn(attempt, svc.Dial, mysqlctl.Source{
+			Host:     ip.String(),
+			Port:     witness.MySQLPort,
+			User:     self.ReplicationUser(),
+			Password: self.ReplicationPassword,
+		}, verify)
 		cancel()
 		if err == nil {
 			break

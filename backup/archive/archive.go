@@ -279,7 +279,8 @@ func (a *Archive) checkContinuity(ctx context.Context) (gtid.Set, error) {
 		return have, coded.Coded(coded.CodeArchiveDiverged, "the archive %s holds the transactions %s, which the cluster does not have", a.cfg.Dir, lost)
 	}
 	if gap := purged.Beyond(have); !gap.IsEmpty() {
-		return have, coded.Coded(coded.CodeArchiveGap, "the transactions %s are not in the archive %s, and are no longer in the server's binary logs", gap, a.cfg.Dir)
+		return have, coded.Coded(coded.CodeArchiveGap,
+			"the transactions %s are not in the archive %s, and are no longer in the server's binary logs", gap, a.cfg.Dir)
 	}
 	if lacks.IsEmpty() {
 		return have, nil

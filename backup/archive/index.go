@@ -167,7 +167,8 @@ func readLog(ctx context.Context, logs Logs, name string) (Log, error) {
 	}
 	h, err := Head(ctx, logs, name)
 	if err != nil && binlog.IsEncrypted(localPath(logs, name)) {
-		err = fmt.Errorf("%w; encrypted binary logs can be read only by the server that wrote them: use an archive, or fetch the logs with `mysqlbinlog --read-from-remote-server --raw`", err)
+		err = fmt.Errorf("%w; encrypted binary logs can be read only by the server that wrote them: "+
+			"use an archive, or fetch the logs with `mysqlbinlog --read-from-remote-server --raw`", err)
 	}
 	return Log{Name: name, Before: h.Before, First: h.First, Last: h.First}, err
 }

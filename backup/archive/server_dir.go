@@ -44,7 +44,8 @@ func openAny(dir string, keys crypt.IdentityFile) (Logs, error) {
 			continue
 		}
 		if base != "" && stem != base {
-			return nil, coded.Usage("%s has binary logs with two base names, %s and %s", dir, base, stem).WithHint("Give a directory with the logs of only one server.")
+			return nil, coded.Usage("%s has binary logs with two base names, %s and %s", dir, base, stem).
+				WithHint("Give a directory with the logs of only one server.")
 		}
 		base, d.names = stem, append(d.names, e.Name())
 	}

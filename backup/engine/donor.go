@@ -60,7 +60,8 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !d.busy.TryLock() {
-		api.WriteError(w, coded.Busy("%s is already serving another copy", d.Node).WithHint("wait until that copy has finished, or choose another donor with --from"))
+		api.WriteError(w,
+			coded.Busy("%s is already serving another copy", d.Node).WithHint("wait until that copy has finished, or choose another donor with --from"))
 		return
 	}
 	free := sync.OnceFunc(d.busy.Unlock)

@@ -25,7 +25,8 @@ func (e Engine) prepare(ctx context.Context, dir string) error {
 	defer watch.Cancel(nil)
 	stderr := &tail{}
 	defaults := "--defaults-file=" + filepath.Join(dir, "backup-my.cnf") // the donor's InnoDB settings, which --no-defaults would skip
-	cmd := tool(ctx, stderr, e.path(e.backup), defaults, "--prepare", fmt.Sprintf("--use-memory=%d", prepareMemory(memory.Read("/").Available)), "--target-dir="+dir)
+	cmd := tool(ctx, stderr, e.path(e.backup),
+		defaults, "--prepare", fmt.Sprintf("--use-memory=%d", prepareMemory(memory.Read("/").Available)), "--target-dir="+dir)
 	if err := cmd.Start(); err != nil {
 		return exitError(ctx, cmd, stderr, err)
 	}

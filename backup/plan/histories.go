@@ -224,7 +224,8 @@ func (t *tree) choose(id string) (*branch, error) {
 		if b := cmp.Or(t.find(id), t.newestOf(id)); b != nil {
 			return b, nil
 		}
-		return nil, coded.Refused(coded.CodeNoBackup, "there is no backup of the cluster or history %s%s", id, choices(t.branches)).WithHint("`ha backup list` shows the backups")
+		return nil, coded.Refused(coded.CodeNoBackup, "there is no backup of the cluster or history %s%s", id, choices(t.branches)).
+			WithHint("`ha backup list` shows the backups")
 	}
 	switch tips := t.tips(); len(tips) {
 	case 0:
@@ -241,7 +242,8 @@ func (t *tree) choose(id string) (*branch, error) {
 func (t *tree) checkNotACopy(tip *branch) error {
 	for _, b := range slices.Backward(t.line(tip)) {
 		if b.Cluster != tip.Cluster && len(b.backups) > 0 && len(tip.Replaces) == 0 {
-			return coded.Refused(coded.CodeNoBackup, "the newest cluster in the store, %s, was restored without --replace, and ha does not guess whether it or its original is to be replaced%s",
+			return coded.Refused(coded.CodeNoBackup,
+				"the newest cluster in the store, %s, was restored without --replace, and ha does not guess whether it or its original is to be replaced%s",
 				tip.Cluster, choices([]*branch{t.newestOf(b.Cluster), tip})).WithHint("add one of these flags")
 		}
 	}

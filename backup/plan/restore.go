@@ -137,7 +137,8 @@ func (t *tree) subject(req *Request) (tip *branch, err error) {
 		tip = cmp.Or(t.find(req.Own), t.newestOf(tip.Cluster))
 	}
 	if req.NamedLogs && !unnamed && !slices.ContainsFunc(t.line(tip), func(b *branch) bool { return len(b.archives) > 0 }) {
-		return nil, coded.Refused(coded.CodeBadLog, "the logs in --binlogs do not belong to the history %s", tip.ID).WithHint("use a backup and logs of the same cluster")
+		return nil, coded.Refused(coded.CodeBadLog, "the logs in --binlogs do not belong to the history %s", tip.ID).
+			WithHint("use a backup and logs of the same cluster")
 	}
 	req.NamedLogs = unnamed
 	if unnamed {
@@ -172,7 +173,8 @@ func (t *tree) lineFor(tip *branch, req *Request) ([]*branch, *coded.Error) {
 			return p.line, nil
 		}
 	}
-	return nil, coded.Refused(coded.CodeNotReached, "the history %s has no data for %s, because a later restore went back to an earlier moment", tip.ID, stamp(until.Time)).
+	return nil, coded.Refused(coded.CodeNotReached,
+		"the history %s has no data for %s, because a later restore went back to an earlier moment", tip.ID, stamp(until.Time)).
 		WithHint("choose another time or history")
 }
 
@@ -277,9 +279,11 @@ func (t *tree) noBackup(r route, req *Request) *coded.Error {
 	case named != nil && named.Damage != "":
 		return coded.Refused(coded.CodeBadBackup, "%s is damaged: %s", named.Where, named.Damage).WithHint(fallbackHint + "; " + list)
 	case named != nil && !req.toEnd() && (tooLate(named, req.Until) || slices.ContainsFunc(r.starts(), isNamed)):
-		return coded.Refused(coded.CodeTooLate, "the backup was taken after the point given by --until: it contains the data as of %s", stamp(named.Copied)).WithHint("use an older backup; " + list + byGTID)
+		return coded.Refused(coded.CodeTooLate, "the backup was taken after the point given by --until: it contains the data as of %s", stamp(named.Copied)).
+			WithHint("use an older backup; " + list + byGTID)
 	case named != nil:
-		return coded.Refused(coded.CodeBadLog, "the history %s does not continue from %s", tip.ID, named.Where).WithHint("use another backup or history; " + list)
+		return coded.Refused(coded.CodeBadLog, "the history %s does not continue from %s", tip.ID, named.Where).
+			WithHint("use another backup or history; " + list)
 	case damaged >= 0:
 		return coded.Refused(coded.CodeBadBackup, "%s is damaged: %s", tip.backups[damaged].Where, tip.backups[damaged].Damage).WithHint(list)
 	case req.toEnd() || len(r.starts()) == 0:
@@ -335,10 +339,13 @@ func (r route) judge(w *walk, req *Request) (p Plan, flaw *coded.Error) {
 func NotReached(until binlog.Until, end time.Time) *coded.Error {
 	if until.Time.IsZero() {
 		return coded.Refused(coded.CodeNotReached, "%s is not in the logs", until.Transaction()).
-			WithHint("if the cluster is running, its archive may lag: try again. `ha binlog search` lists the transactions, and --binlogs names a server's own logs")
+			WithHint("if the cluster is running, its archive may lag: try again. " +
+				"`ha binlog search` lists the transactions, and --binlogs names a server's own logs")
 	}
-	return coded.Refused(coded.CodeNotReached, "the backup and the binary logs reach only %s, which is %s before --until", end.UTC().Format(time.RFC3339Nano), until.Time.Sub(end).Round(time.Millisecond)).
-		WithHint("if the cluster is running, its archive lags: try again, and see `ha status`. If the cluster is lost, supply later logs with --binlogs, or omit --until to restore all that was archived")
+	return coded.Refused(coded.CodeNotReached, "the backup and the binary logs reach only %s, which is %s before --until",
+		end.UTC().Format(time.RFC3339Nano), until.Time.Sub(end).Round(time.Millisecond)).
+		WithHint("if the cluster is running, its archive lags: try again, and see `ha status`. " +
+			"If the cluster is lost, supply later logs with --binlogs, or omit --until to restore all that was archived")
 }
 
 // LacksUnlogged refuses data that would lack the changes that bypassed the binary log in the given period.
@@ -363,8 +370,10 @@ func DescribeLoad(load archive.Span) string {
 		return Recomputes(load.Recomputed).Error()
 	}
 	if load.Unknown != "" {
-		return fmt.Sprintf("between %s and %s data may have been changed without the binary log: the record of such changes is lost, because %s", stamp(load.From), stamp(load.To), load.Unknown)
+		return fmt.Sprintf("between %s and %s data may have been changed without the binary log: the record of such changes is lost, because %s",
+			stamp(load.From), stamp(load.To), load.Unknown)
 	}
-	return fmt.Sprintf("between %s and %s data were changed without the binary log (by loading a dump with sql_log_bin=0, by resetting the binary log, or on a replica whose rows differed), "+
+	return fmt.Sprintf("between %s and %s data were changed without the binary log (by loading a dump with sql_log_bin=0, "+
+		"by resetting the binary log, or on a replica whose rows differed), "+
 		"and neither the backup nor the archive has that change", stamp(load.From), stamp(load.To))
 }

@@ -51,7 +51,11 @@ func (r route) shortfall(w *walk) *shortfall {
 		}
 		for _, x := range l.doubtful {
 			if end := x.End(); w.lacks(end.After, end.Last) {
-				return &shortfall{code: coded.CodeBadLog, text: fmt.Sprintf("the archive %[1]s is from an earlier release, and may belong to another history; if it belongs to this one, add --binlogs %[1]s", x.Where)}
+				return &shortfall{
+					code: coded.CodeBadLog,
+					text: fmt.Sprintf("the archive %[1]s is from an earlier release, and may belong to another history; "+
+						"if it belongs to this one, add --binlogs %[1]s", x.Where),
+				}
 			}
 		}
 		if !l.limit.IsEmpty() {
@@ -61,7 +65,10 @@ func (r route) shortfall(w *walk) *shortfall {
 			return &shortfall{code: coded.CodeLogGap, text: "this store lacks the cluster's later writes: " + l.ended}
 		}
 		if w.lacks(l.archived, time.Time{}) {
-			return &shortfall{code: coded.CodeLogGap, text: fmt.Sprintf("the cluster had archived the transactions %s, but no archive here has them", l.archived.Beyond(w.have))}
+			return &shortfall{
+				code: coded.CodeLogGap,
+				text: fmt.Sprintf("the cluster had archived the transactions %s, but no archive here has them", l.archived.Beyond(w.have)),
+			}
 		}
 		for _, fork := range l.forks {
 			if w.lacks(fork, time.Time{}) {
@@ -109,11 +116,20 @@ func (l *leg) newerLogs(w *walk, x *archive.Index) *shortfall {
 				damage.damaged = &Step{Archive: x.Where, Log: log}
 			}
 		case w.have.Contains(log.Before):
-			damage = &shortfall{code: coded.CodeBadLog, text: fmt.Sprintf("the logs in %s continue without the backup's transactions %s", x.Where, w.have.Beyond(x.End().After))}
+			damage = &shortfall{
+				code: coded.CodeBadLog,
+				text: fmt.Sprintf("the logs in %s continue without the backup's transactions %s", x.Where, w.have.Beyond(x.End().After)),
+			}
 		case i == 0:
-			damage = &shortfall{code: coded.CodeLogGap, text: fmt.Sprintf("the archive begins after the last backup: %s lacks the transactions %s", x.Where, log.Before.Beyond(w.have))}
+			damage = &shortfall{
+				code: coded.CodeLogGap,
+				text: fmt.Sprintf("the archive begins after the last backup: %s lacks the transactions %s", x.Where, log.Before.Beyond(w.have)),
+			}
 		default:
-			damage = &shortfall{code: coded.CodeLogGap, text: fmt.Sprintf("the log before %s is missing in %s, with the transactions %s", log.Name, x.Where, log.Before.Beyond(w.have))}
+			damage = &shortfall{
+				code: coded.CodeLogGap,
+				text: fmt.Sprintf("the log before %s is missing in %s, with the transactions %s", log.Name, x.Where, log.Before.Beyond(w.have)),
+			}
 		}
 		if damage != nil && w.lacks(log.After, log.Last) {
 			return damage

@@ -137,7 +137,9 @@ func (s *Store) Mark(ctx context.Context, name string, t backup.RestoreTest) err
 }
 
 // Receive uploads the files of a backup stream. The backup is incomplete until Finish is called.
-func (s *Store) Receive(ctx context.Context, name string, in io.Reader, note func(kind string, text []byte) error, progress func(n int64)) (xtra.Tree, []byte, error) {
+func (s *Store) Receive(
+	ctx context.Context, name string, in io.Reader, note func(kind string, text []byte) error, progress func(n int64),
+) (xtra.Tree, []byte, error) {
 	return xtra.ReceiveTo(in, note, func(file string, size int64, r io.Reader) error {
 		err := s.put(ctx, path.Join(name, xtra.BackupData, file), r, size, nil)
 		if err == nil {

@@ -120,10 +120,12 @@ func missingBackupReasons(all []backup.Stored, h history.History, last events) (
 		return reasons
 	}
 	if noneSince(unlogged) {
-		reasons = append(reasons, "data bypassed the binary log at "+unlogged.UTC().Format(time.RFC3339)+", so no later point in time can be restored until a new backup is taken")
+		reasons = append(reasons,
+			"data bypassed the binary log at "+unlogged.UTC().Format(time.RFC3339)+", so no later point in time can be restored until a new backup is taken")
 	}
 	if noneSince(repaired) {
-		reasons = append(reasons, "the rows of a replica differed until "+repaired.UTC().Format(time.RFC3339)+", so earlier backups and logs from that replica may be wrong")
+		reasons = append(reasons,
+			"the rows of a replica differed until "+repaired.UTC().Format(time.RFC3339)+", so earlier backups and logs from that replica may be wrong")
 	}
 	if noneSince(last.badLogs) {
 		reasons = append(reasons, "the restore test could not replay the logs after the last backup")

@@ -29,7 +29,8 @@ func (s *Scheduler) testRestore(ctx context.Context) error {
 	}
 	for _, b := range own {
 		newKey := len(missingKeyReasons([]backup.Stored{b}, s.cfg.Recipients)) > 0
-		if !newKey && b.LastTest != nil && time.Since(b.LastTest.At).Abs() < s.cfg.Verify { // use the absolute value, because a wrong clock may have dated the test in the future
+		// Use the absolute value, because a wrong clock may have dated the test in the future.
+		if !newKey && b.LastTest != nil && time.Since(b.LastTest.At).Abs() < s.cfg.Verify {
 			s.nextTest = b.LastTest.At.Add(s.cfg.Verify)
 			return nil
 		}
@@ -45,7 +46,8 @@ func (s *Scheduler) testRestore(ctx context.Context) error {
 	err = s.cfg.Try(ctx, newest)
 	damaged := coded.Word(err) == coded.CodeBadBackup
 	if ctx.Err() != nil || err != nil && !damaged {
-		if coded.Word(err) != coded.CodeNoSpace || errors.Is(err, backup.ErrStopped) { // a test that was refused for lack of space copied nothing, so it can be retried soon
+		// A test that was refused for lack of space copied nothing, so it can be retried soon.
+		if coded.Word(err) != coded.CodeNoSpace || errors.Is(err, backup.ErrStopped) {
 			s.nextTest = time.Now().Add(restoreTestPause)
 		}
 		if word := coded.Word(err); word == coded.CodeBadLog || word == coded.CodeLogGap || word == coded.CodeNotReached {

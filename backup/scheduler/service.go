@@ -172,8 +172,16 @@ func (svc *Service) takeBackup(ctx context.Context) (xtra.Manifest, error) {
 
 // restoreTest returns a Restore that tests the backup at path on a temporary server next to the live server.
 func (svc *Service) restoreTest(path string) *backup.Restore {
-	return &backup.Restore{Server: host.MysqldConfig(svc.Config, 1, host.RandomHex(16)), StartTimeout: svc.Config.MySQL.StartTimeout, Backup: path, Log: svc.Log,
-		From: svc.Safe, History: svc.Safe.Running.Current().ID, ToEnd: svc.Archiving != nil, Identities: svc.Config.Backup.Identities()}
+	return &backup.Restore{
+		Server:       host.MysqldConfig(svc.Config, 1, host.RandomHex(16)),
+		StartTimeout: svc.Config.MySQL.StartTimeout,
+		Backup:       path,
+		Log:          svc.Log,
+		From:         svc.Safe,
+		History:      svc.Safe.Running.Current().ID,
+		ToEnd:        svc.Archiving != nil,
+		Identities:   svc.Config.Backup.Identities(),
+	}
 }
 
 // checksumsOnly reports whether this node cannot restore b: a witness has no mysqld, and an encrypted backup needs a private key.

@@ -99,7 +99,8 @@ type Note struct {
 func Ask(ctx context.Context, client *http.Client, addr string, q Query, report func(Progress)) (Result, error) {
 	in, err := stream.Open(ctx, client, addr, api.PathBinlogSearch, q)
 	if err != nil && strings.Contains(err.Error(), fmt.Sprint(http.StatusNotFound, " ", http.StatusText(http.StatusNotFound))) {
-		return Result{}, coded.Errorf(coded.ExitRefused, "the agent at %s cannot search binary logs: it is starting, is a witness, or runs an older release", addr).
+		return Result{}, coded.Errorf(coded.ExitRefused,
+			"the agent at %s cannot search binary logs: it is starting, is a witness, or runs an older release", addr).
 			WithHint("Choose another node with --node, or run the command on that host with --binlogs DIR.")
 	}
 	if err != nil {

@@ -158,7 +158,8 @@ func (j *Job) Run(ctx context.Context, source *tablecopy.Session) (Result, error
 			WithHint("to get a table as it was before, name it with --table")
 	}
 	if err := stage.Publish(ctx); err != nil {
-		return result, j.abandon(ctx, primary, stage, fmt.Errorf("rename the copies: %w", err), "either all copies are complete and have their names, or none exists")
+		return result, j.abandon(ctx,
+			primary, stage, fmt.Errorf("rename the copies: %w", err), "either all copies are complete and have their names, or none exists")
 	}
 	j.compare(ctx, primary, all, &result)
 	if j.alterSQL != nil {

@@ -113,12 +113,14 @@ func (j *Job) writes(t *tablecopy.Table) tablecopy.Writes {
 // the binary log does not name.
 func (j *Job) findItems(ctx context.Context, source *tablecopy.Session) error {
 	if j.Mistake == nil {
-		return coded.Refused(coded.CodeNotReached, "the replay did not reach the transaction").WithHint("to get tables as of the moment that it reached, name them with --table")
+		return coded.Refused(coded.CodeNotReached, "the replay did not reach the transaction").
+			WithHint("to get tables as of the moment that it reached, name them with --table")
 	}
 	m := j.Mistake
 	names := Affected(m.Changes)
 	if len(names) == 0 {
-		return coded.Refused(coded.CodeNoTable, "%s updated, deleted or dropped nothing in your tables", m.GTID).WithHint("`ha binlog search` shows what each transaction did")
+		return coded.Refused(coded.CodeNoTable, "%s updated, deleted or dropped nothing in your tables", m.GTID).
+			WithHint("`ha binlog search` shows what each transaction did")
 	}
 	j.journalsOnly = m.reversible()
 	for i := 0; i < len(names); i++ {

@@ -40,7 +40,8 @@ func parseName(flag, text string) (tablecopy.Name, error) {
 			p = strings.ReplaceAll(p[1:len(p)-1], "``", "`")
 		}
 		if utf8.RuneCountInString(p) > maxName || strings.HasSuffix(p, " ") {
-			return tablecopy.Name{}, coded.Usage("--%s: MySQL does not allow the name %q", flag, p).WithHint("a name has at most %d characters and does not end with a space", maxName)
+			return tablecopy.Name{}, coded.Usage("--%s: MySQL does not allow the name %q", flag, p).
+				WithHint("a name has at most %d characters and does not end with a space", maxName)
 		}
 		parts[i] = p
 	}

@@ -205,8 +205,9 @@ func (t Table) lines(reversing, withheld bool) (lines []string) {
 		add(!withheld, "the SQL needs the journal "+v.Journal.String()+", which lists these rows; drop it afterwards")
 		add(len(v.NoValue) > 0, "warning: the SQL leaves this table alone, because the deleted rows have no value for "+strings.Join(v.NoValue, ", ")+
 			"; give the column a default or its old name and repeat the command, or insert the rows from the journal")
-		add(v.AllOrNothing && v.HeldBack == "", "warning: old and new rows could not be matched with certainty, so the SQL reverses this table and those linked to it "+
-			"in one transaction, and changes nothing unless it can reverse every row")
+		add(v.AllOrNothing && v.HeldBack == "",
+			"warning: old and new rows could not be matched with certainty, so the SQL reverses this table and those linked to it "+
+				"in one transaction, and changes nothing unless it can reverse every row")
 		add(v.HeldBack != "", "warning: the SQL leaves this table alone, because old and new rows could not be matched with certainty, and "+v.HeldBack)
 		add(len(v.Triggers) > 0, "warning: triggers ("+strings.Join(v.Triggers, ", ")+") can change the rows that the SQL puts back, and other tables")
 		for _, change := range v.ColumnChanges {
@@ -218,7 +219,8 @@ func (t Table) lines(reversing, withheld bool) (lines []string) {
 		add(len(d.Key) == 0, "warning: the table has no key, so a changed row counts as missing, and the SQL inserts its old version too")
 		add(len(d.InsertTriggers) > 0, "warning: INSERT triggers ("+strings.Join(d.InsertTriggers, ", ")+
 			") can change the rows that the SQL puts back, and other tables; compare the rows with the copy before you drop it")
-		add(d.KeysReused, "warning: AUTO_INCREMENT was reset, as by TRUNCATE, so the different rows may be new ones with old keys; the UPDATE would overwrite them")
+		add(d.KeysReused,
+			"warning: AUTO_INCREMENT was reset, as by TRUNCATE, so the different rows may be new ones with old keys; the UPDATE would overwrite them")
 		for _, change := range d.Columns {
 			add(true, "column "+change)
 		}

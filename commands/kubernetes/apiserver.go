@@ -97,7 +97,8 @@ func failure(resp *http.Response) error {
 	case code == http.StatusTooManyRequests, code == http.StatusConflict, code >= http.StatusInternalServerError:
 		return waiting{reason: status.Message}
 	}
-	return coded.Failed("the API server refuses: %s", status.Message).WithHint("This job loses its rights when Helm times out or runs again. Repeat the Helm command with a longer --timeout.")
+	return coded.Failed("the API server refuses: %s", status.Message).
+		WithHint("This job loses its rights when Helm times out or runs again. Repeat the Helm command with a longer --timeout.")
 }
 
 func list[T any](ctx context.Context, a *apiServer, path string) ([]T, error) {

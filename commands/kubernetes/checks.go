@@ -54,7 +54,8 @@ func (v *view) checkChange(volumes []object, state *object) error {
 		return coded.Refused(coded.CodeWrongSecret, "the Secret %s does not have the secret of the existing cluster", state.Metadata.Name).
 			WithHint("Put it back, and raise secretGeneration to change it. If it is lost, see \"Secrets\" in docs/start/kubernetes.md.")
 	case len(state.Data[permitKey]) > 0 && otherRestore:
-		return coded.Refused(coded.CodeNotEmpty, "the pods of %s have begun with other values of restore, and go on with those", v.Name).WithHint("%s", startOver)
+		return coded.Refused(coded.CodeNotEmpty, "the pods of %s have begun with other values of restore, and go on with those", v.Name).
+			WithHint("%s", startOver)
 	case v.Restore.S3 != "" && (otherRestore || reinstalls):
 		return coded.Refused(coded.CodeNotEmpty, "%s has volumes already, which a restore never replaces", v.Name).
 			WithHint("To keep its data, remove restore from the values. %s", startOver)
@@ -76,7 +77,8 @@ func (v *view) checkMembers() error {
 	leaves := slices.IndexFunc(v.status.Nodes, func(n api.NodeStatus) bool { return v.surplus(n.Name) && v.pods[n.Name] != nil })
 	for _, name := range v.Members {
 		if leaves >= 0 && !slices.ContainsFunc(v.status.Nodes, func(n api.NodeStatus) bool { return n.Name == name }) {
-			return coded.Refused(coded.CodeNeeded, "%s would leave before %s has joined", v.status.Nodes[leaves].Name, name).WithHint("Add members with one Helm command, and remove others with the next.")
+			return coded.Refused(coded.CodeNeeded, "%s would leave before %s has joined", v.status.Nodes[leaves].Name, name).
+				WithHint("Add members with one Helm command, and remove others with the next.")
 		}
 	}
 	return nil

@@ -52,7 +52,8 @@ func (j *Job) recordData(ctx context.Context) error {
 // lastServer returns the version and the product of the primary, or else the recorded ones. New data have no version.
 func (j *Job) lastServer(ctx context.Context, v *view) *raftfsm.Report {
 	if p := v.pods[v.status.Primary]; p != nil {
-		if primary, err := ask[api.Self](ctx, j.secrets().String(), api.PathSelf, p.address); err == nil && primary.Report != nil && primary.Report.Version != "" {
+		if primary, err := ask[api.Self](ctx, j.secrets().String(), api.PathSelf, p.address); err == nil && primary.Report != nil &&
+			primary.Report.Version != "" {
 			return primary.Report
 		}
 	}

@@ -91,7 +91,8 @@ func (j *Job) run(ctx context.Context, steps ...func(context.Context) error) err
 				j.printOnce(w.Error())
 			case time.Since(progressed) > limit:
 				return coded.Timeout("stopped after %s without progress: %w", limit, w).
-					WithHint("See `kubectl get pods` and `ha status`. Correct the cause or the values, and repeat the Helm command. If it only needs more time, raise stallMinutes.")
+					WithHint("See `kubectl get pods` and `ha status`. Correct the cause or the values, and repeat the Helm command. " +
+						"If it only needs more time, raise stallMinutes.")
 			}
 			if err := wait.For(ctx, pollInterval); err != nil {
 				return err
@@ -140,7 +141,8 @@ func (j *Job) awaitRelease(ctx context.Context) error {
 		return err
 	}
 	for _, s := range sets {
-		if m := s.Metadata; slices.Contains(j.Members, m.Name+"-0") && (m.Annotations[checksumKey] != j.Checksum || s.Status.ObservedGeneration < m.Generation) {
+		if m := s.Metadata; slices.Contains(j.Members, m.Name+"-0") &&
+			(m.Annotations[checksumKey] != j.Checksum || s.Status.ObservedGeneration < m.Generation) {
 			return waiting{reason: "the StatefulSet " + m.Name + " is not updated yet"}
 		}
 	}

@@ -76,7 +76,8 @@ func InitPod(ctx context.Context, r Release, c *config.Config, out io.Writer) er
 		}
 		if !permitted {
 			return coded.Refused(coded.CodeNoData, "all volumes of %s are empty, but the release is not new", r.Name).
-				WithHint("If it never had data, repeat the Helm command. Otherwise run `helm uninstall`, delete the empty claims, and install again, with restore if you have backups.")
+				WithHint("If it never had data, repeat the Helm command. " +
+					"Otherwise run `helm uninstall`, delete the empty claims, and install again, with restore if you have backups.")
 		}
 		cmd := r.Restore.command(ctx)
 		cmd.Stdout, cmd.Stderr = out, out

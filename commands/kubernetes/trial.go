@@ -42,7 +42,8 @@ func (j *Job) tryServer(ctx context.Context) error {
 		err = opensDataOf(tried, j.lastServer(ctx, v))
 	}
 	if err != nil {
-		return coded.Refused(coded.CodeMysqldConfig, "no pod was changed, because the new server does not work: %w", err).WithHint("Correct the values, and repeat the Helm command.")
+		return coded.Refused(coded.CodeMysqldConfig, "no pod was changed, because the new server does not work: %w", err).
+			WithHint("Correct the values, and repeat the Helm command.")
 	}
 	return j.record(ctx, triedKey, j.ServerChecksum)
 }

@@ -100,7 +100,11 @@ func (j *Job) observe(ctx context.Context) (*view, error) {
 	}
 	var addresses []string
 	for _, p := range pods {
-		m := &memberPod{metadata: p.Metadata, address: config.WithPort(p.Status.PodIP, config.DefaultPort), initializing: p.container("init").State.Running != nil}
+		m := &memberPod{
+			metadata:     p.Metadata,
+			address:      config.WithPort(p.Status.PodIP, config.DefaultPort),
+			initializing: p.container("init").State.Running != nil,
+		}
 		m.initialized = p.container("init").Ready
 		if m.initializing {
 			m.initBegan = p.container("init").State.Running.StartedAt

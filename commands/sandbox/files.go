@@ -160,8 +160,19 @@ func (s *Sandbox) writeFiles() error {
 		}
 		var text bytes.Buffer
 		err := nodeConfig.Execute(&text, map[string]any{
-			"Name": n.Name, "Agent": n.Agent, "Join": join, "Secret": secret, "Dir": s.NodeDir(n.Name),
-			"Witness": n.Witness, "KeepsLog": n.KeepsLog, "Mysqld": s.Mysqld, "Host": host, "Port": s.MySQLPort, "User": user, "Options": options, "Defaults": defaults,
+			"Name":     n.Name,
+			"Agent":    n.Agent,
+			"Join":     join,
+			"Secret":   secret,
+			"Dir":      s.NodeDir(n.Name),
+			"Witness":  n.Witness,
+			"KeepsLog": n.KeepsLog,
+			"Mysqld":   s.Mysqld,
+			"Host":     host,
+			"Port":     s.MySQLPort,
+			"User":     user,
+			"Options":  options,
+			"Defaults": defaults,
 		})
 		if err != nil {
 			return err

@@ -82,7 +82,11 @@ func (s *Sandbox) next() (Node, error) {
 		return Node{}, err
 	}
 	ip := last.Addr().Next()
-	n := Node{Name: "n" + strconv.Itoa(len(s.Nodes)+1), Agent: netip.AddrPortFrom(ip, uint16(s.Port)).String(), MySQL: netip.AddrPortFrom(ip, uint16(s.MySQLPort)).String()}
+	n := Node{
+		Name:  "n" + strconv.Itoa(len(s.Nodes)+1),
+		Agent: netip.AddrPortFrom(ip, uint16(s.Port)).String(),
+		MySQL: netip.AddrPortFrom(ip, uint16(s.MySQLPort)).String(),
+	}
 	if _, err := os.Stat(s.NodeDir(n.Name)); err == nil {
 		return Node{}, coded.Failed("%s already exists", s.NodeDir(n.Name)).WithHint("Check its contents, then remove it.")
 	}

@@ -109,7 +109,8 @@ func plan(o Options) (*Sandbox, error) {
 	case total > maxNodes:
 		return nil, coded.Usage("%d nodes are too many for one machine", total).WithHint("Use at most %d, witnesses included.", maxNodes)
 	case last+total > 254:
-		return nil, coded.Usage("--base-address: the network has too few addresses after %s for %d nodes", o.Base, total).WithHint("Use a base address that ends in .0.")
+		return nil, coded.Usage("--base-address: the network has too few addresses after %s for %d nodes", o.Base, total).
+			WithHint("Use a base address that ends in .0.")
 	}
 	if len(o.Dir) > maxDir {
 		return nil, coded.Usage("the directory %s has a path of %d bytes: the socket paths in it would be too long for the kernel", o.Dir, len(o.Dir)).

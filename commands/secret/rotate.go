@@ -240,7 +240,8 @@ func (r *Rotation) send(ctx context.Context, secrets wire.Secrets, a Agent, step
 	}
 	if err != nil {
 		return state, coded.Unreachable("the agent of %s does not answer: %w", a.Name, err).
-			WithHint("All agents have to take part: start the missing agent or, if its host is permanently lost, run ha remove %s --gone. Then repeat `ha secret rotate`.", a.Name)
+			WithHint("All agents have to take part: start the missing agent or, if its host is permanently lost, run ha remove %s --gone. "+
+				"Then repeat `ha secret rotate`.", a.Name)
 	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))

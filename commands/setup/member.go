@@ -75,7 +75,8 @@ func (n *node) findCluster(ctx context.Context) (err error) {
 	case n.member() && (len(n.cluster.Nodes) > 0 || !n.alone()):
 		return nil
 	case wrongSecret && fsutil.Exists(n.cfg.SecretPath):
-		return coded.Refused(coded.CodeWrongSecret, "%s has another secret than this host", at).WithHint("Remove %s here, and run the command again.", n.cfg.SecretPath)
+		return coded.Refused(coded.CodeWrongSecret, "%s has another secret than this host", at).
+			WithHint("Remove %s here, and run the command again.", n.cfg.SecretPath)
 	case wrongSecret:
 		return coded.Refused(coded.CodeWrongSecret, "%s has another secret", at).WithHint("Give the content of %s on that host.", secretFile)
 	case err != nil || len(n.cluster.Nodes) == 0:

@@ -102,7 +102,8 @@ func (n *node) planServer(ctx context.Context, p *Plan, found []api.Finding) err
 	for _, u := range units {
 		if !used && u.active == "active" && strings.HasSuffix(u.name, ".service") {
 			return coded.Refused(coded.CodeMysqldRunning, "%s runs a server on another data directory than %s", u.name, dir).
-				WithHint("Name its directory in my.cnf, or as mysql.data_dir in %s. If you do not need that server: systemctl disable --now %s", configFile, u.name)
+				WithHint("Name its directory in my.cnf, or as mysql.data_dir in %s. If you do not need that server: systemctl disable --now %s",
+					configFile, u.name)
 		}
 	}
 	restore, err := n.needsRestore()

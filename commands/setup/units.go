@@ -56,7 +56,8 @@ func (h *Host) requireUnits(ctx context.Context, names ...string) error {
 	for _, name := range names {
 		switch u := h.unit(ctx, name); {
 		case u.active == "":
-			return coded.Usage("systemd does not run on this host").WithHint("Run `ha agent` or `ha router` yourself: see docs/start/install.md, or docs/guides/containers.md.")
+			return coded.Usage("systemd does not run on this host").
+				WithHint("Run `ha agent` or `ha router` yourself: see docs/start/install.md, or docs/guides/containers.md.")
 		case u.enabled == "masked":
 			return coded.Usage("%s is masked", name).WithHint("Run: systemctl unmask %s", name)
 		case u.enabled == "" || u.enabled == "not-found":

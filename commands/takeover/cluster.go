@@ -42,7 +42,8 @@ func CheckJoinRequest(c *config.Config, path string) error {
 // lacksCluster reports whether this host is configured to join a cluster but no running cluster
 // answers at the join addresses. In that case the agent would not start mysqld.
 func lacksCluster(ctx context.Context, c *config.Config) (bool, error) {
-	if _, err := os.Stat(filepath.Join(c.DataDir, locate.PeersFile)); len(c.Join) == 0 || err == nil { // a peers file means that this host has already joined a cluster
+	// A peers file means that this host has already joined a cluster.
+	if _, err := os.Stat(filepath.Join(c.DataDir, locate.PeersFile)); len(c.Join) == 0 || err == nil {
 		return false, nil
 	}
 	answers, err := pingAll(ctx, c, c.Join)
@@ -57,8 +58,10 @@ func (t *Takeover) checkCluster(ctx context.Context) (err error) {
 	if err != nil || !t.lacksCluster || t.cfg.BootstrapExpect == 0 {
 		return err
 	}
-	return coded.Refused(coded.CodeNotReady, "no host in the join list belongs to a running cluster, so after the takeover mysqld would stay down until a cluster is bootstrapped").
-		WithHint("nothing has changed: run `ha takeover` on the first server without join and bootstrap_expect in its configuration, and add those keys afterwards")
+	return coded.Refused(coded.CodeNotReady,
+		"no host in the join list belongs to a running cluster, so after the takeover mysqld would stay down until a cluster is bootstrapped").
+		WithHint("nothing has changed: run `ha takeover` on the first server without join and bootstrap_expect in its configuration, " +
+			"and add those keys afterwards")
 }
 
 // WaitsFor describes what the takeover must wait for before it stops mysqld, or returns "".
@@ -132,7 +135,8 @@ func askCluster[T any](ctx context.Context, c *config.Config, path string) (answ
 		return answer, err
 	}
 	if answer, err = locate.Ask[T](ctx, locate.Cluster{Secret: own.Secret, Addrs: own.Join}, path, api.SettingsTimeout); err != nil {
-		return answer, coded.Refused(coded.CodeNotReady, "cannot compare this server with the cluster: %w", err).WithHint("nothing has changed: see `ha status`")
+		return answer, coded.Refused(coded.CodeNotReady, "cannot compare this server with the cluster: %w", err).
+			WithHint("nothing has changed: see `ha status`")
 	}
 	return answer, nil
 }

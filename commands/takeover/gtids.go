@@ -29,7 +29,8 @@ func (t *Takeover) planRepair(ctx context.Context, replica *mysqlctl.Replica, so
 			WithHint("nothing has changed: make them replicate from this server's source, and try again")
 	case repair.DropsLog && !discards(discard, discardLogs):
 		return coded.Refused(coded.CodeSettingsLost, "%s", why).
-			WithHint("nothing has changed: copy the binary logs if your backups need them, then let the takeover delete them: ha takeover --discard %s", discardLogs)
+			WithHint("nothing has changed: copy the binary logs if your backups need them, then let the takeover delete them: ha takeover --discard %s",
+				discardLogs)
 	}
 	return nil
 }

@@ -24,7 +24,8 @@ func refuseMaxScale(ctx context.Context, monitor *mysqlctl.Monitor, discard []st
 		return nil
 	}
 	return coded.Refused(coded.CodeOtherManager, "MaxScale monitors this server (%s), and its monitor may undo what ha does", sign).
-		WithHint("nothing has changed: in every MaxScale, set these to false with `maxctrl alter monitor`: %s. Then run: ha takeover --discard %s", external.MaxScaleSettings, discardMaxScale)
+		WithHint("nothing has changed: in every MaxScale, set these to false with `maxctrl alter monitor`: %s. Then run: ha takeover --discard %s",
+			external.MaxScaleSettings, discardMaxScale)
 }
 
 // discards reports whether the values of --discard include name.

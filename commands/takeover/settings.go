@@ -22,7 +22,8 @@ func (t *Takeover) checkSettings(ctx context.Context, s *mysqlctl.Server, discar
 	in, err := s.Options.Inheritance(ctx, t.before.Args, strings.Split(string(env), "\x00"), discard)
 	if errors.Is(err, mysqlctl.ErrGalera) {
 		return coded.Refused(coded.CodeOtherManager, "%w", err).
-			WithHint("nothing has changed: take over an ordinary replica of this node and cut over to it; then restart this server without wsrep_provider (docs/start/migrate.md)")
+			WithHint("nothing has changed: take over an ordinary replica of this node and cut over to it; " +
+				"then restart this server without wsrep_provider (docs/start/migrate.md)")
 	}
 	if err != nil {
 		return coded.Failed("read the settings of mysqld: %w", err).WithHint("see mysql.defaults_file in the agent's configuration, and --login")
@@ -72,7 +73,8 @@ func (t *Takeover) keptSteps() []string {
 	if len(kept) == 0 {
 		return t.inherited.Changes
 	}
-	return append([]string{"these settings are kept for this node only, in " + filepath.Join(t.cfg.DataDir, host.InheritedFile) + ": " + strings.Join(kept, ", ")}, t.inherited.Changes...)
+	return append([]string{"these settings are kept for this node only, in " + filepath.Join(t.cfg.DataDir, host.InheritedFile) + ": " +
+		strings.Join(kept, ", ")}, t.inherited.Changes...)
 }
 
 // startAsBefore returns the command that starts mysqld as before the takeover. unset lists the

@@ -180,7 +180,8 @@ func (t *Takeover) askSource(ctx context.Context, s *mysqlctl.Server, served int
 }
 
 func sourceDown(err error) error {
-	return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).WithHint("start the source, or correct this replica's account on the source")
+	return coded.Refused(coded.CodeNotReady, "the source of this replica does not answer: %w", err).
+		WithHint("start the source, or correct this replica's account on the source")
 }
 
 const wayBack = "stop the agent, then: ha takeover --back"
@@ -196,7 +197,8 @@ func (t *Takeover) decide(st mysqlctl.Status) error {
 		t.Role = "a replica of " + t.source
 		t.Begin, t.Writers = BeginFollow, "notice nothing"
 		if t.needed {
-			t.Writers = "wait until this replica is back, or until semi-sync on " + t.before.Source.Host + " times out: that source has too few other replicas to acknowledge its commits"
+			t.Writers = "wait until this replica is back, or until semi-sync on " + t.before.Source.Host +
+				" times out: that source has too few other replicas to acknowledge its commits"
 		}
 		if join {
 			t.Begin = BeginJoin

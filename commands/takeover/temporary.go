@@ -28,7 +28,8 @@ func awaitNoTemporaryTables(ctx context.Context, replica *mysqlctl.Replica, time
 		case open == 0:
 			return nil
 		case !time.Now().Before(deadline) || !wait.Sleep(ctx, 50*time.Millisecond):
-			return coded.Refused(coded.CodeNotReady, "this replica keeps temporary tables (%d) for sessions on its source: a restart would lose them and break replication", open).
+			return coded.Refused(coded.CodeNotReady,
+				"this replica keeps temporary tables (%d) for sessions on its source: a restart would lose them and break replication", open).
 				WithHint("nothing has changed: try again when those sessions have ended; binlog_format=ROW on the source prevents new ones. "+
 					"If the tables are no longer used: ha takeover --discard %s", discardTemporary)
 		}

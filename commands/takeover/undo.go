@@ -30,7 +30,8 @@ import (
 func Undo(ctx context.Context, c *config.Config, login string, dryRun bool) (next string, err error) {
 	b, err := readBefore(c)
 	if err != nil {
-		return "", coded.Refused(coded.CodeNotReady, "there is no record of how mysqld was run before: %w", err).WithHint("--back only undoes an earlier `ha takeover` on this host; start mysqld by hand, as you did before")
+		return "", coded.Refused(coded.CodeNotReady, "there is no record of how mysqld was run before: %w", err).
+			WithHint("--back only undoes an earlier `ha takeover` on this host; start mysqld by hand, as you did before")
 	}
 	return b.undo(ctx, c, login, dryRun)
 }

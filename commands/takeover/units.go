@@ -82,7 +82,8 @@ func DisableAgent(ctx context.Context) error {
 // disableStepDown stops the unit without its ExecStop, which would otherwise act on mysqld at the next shutdown.
 func disableStepDown(ctx context.Context) error {
 	const dropIn = "/run/systemd/system/" + stepDownUnit + ".d/uninstall.conf"
-	if err := errors.Join(os.MkdirAll(filepath.Dir(dropIn), 0o755), os.WriteFile(dropIn, []byte("[Unit]\nRefuseManualStop=no\n[Service]\nExecStop=\n"), 0o644)); err != nil {
+	if err := errors.Join(os.MkdirAll(filepath.Dir(dropIn), 0o755),
+		os.WriteFile(dropIn, []byte("[Unit]\nRefuseManualStop=no\n[Service]\nExecStop=\n"), 0o644)); err != nil {
 		return err
 	}
 	return errors.Join(Systemctl(ctx, "disable", "--now", stepDownUnit), os.Remove(dropIn)) // disable reloads the units

@@ -36,7 +36,8 @@ func placeOptions(read []string, agents string) (myCnf, file string, err error) 
 		})
 	}
 	if !found {
-		return "", "", coded.Refused(coded.CodeSettingsLost, "the server's own unit does not read %s", agents).WithHint("add the line `!include %s` to %s, and try again", agents, myCnf)
+		return "", "", coded.Refused(coded.CodeSettingsLost, "the server's own unit does not read %s", agents).
+			WithHint("add the line `!include %s` to %s, and try again", agents, myCnf)
 	}
 	text, _ := os.ReadFile(myCnf) // a missing file is created
 	dir := filepath.Dir(myCnf)

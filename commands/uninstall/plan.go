@@ -49,7 +49,8 @@ func (u *Uninstall) self(ctx context.Context) (api.Self, error) {
 func (u *Uninstall) inspect(ctx context.Context, dryRun bool) error {
 	self, err := u.self(ctx)
 	if err != nil {
-		return coded.Refused(coded.CodeNotReady, "the agent of this host does not answer: %w", err).WithHint("run the command as root, after: systemctl start ha")
+		return coded.Refused(coded.CodeNotReady, "the agent of this host does not answer: %w", err).
+			WithHint("run the command as root, after: systemctl start ha")
 	}
 	if err := checkNode(&self); err != nil {
 		return err
@@ -68,7 +69,8 @@ func (u *Uninstall) inspect(ctx context.Context, dryRun bool) error {
 	}
 	u.Departure, err = local.Ask[api.Departure](ctx, &u.cfg, http.MethodPost, api.PathDeparture, api.AskDeparture{DryRun: dryRun})
 	if err != nil {
-		return cmp.Or(api.ReadError([]byte(err.Error())), coded.Failed("ask the agent for mysqld's settings: %w", err).WithHint("if ha was upgraded: systemctl restart ha"))
+		return cmp.Or(api.ReadError([]byte(err.Error())),
+			coded.Failed("ask the agent for mysqld's settings: %w", err).WithHint("if ha was upgraded: systemctl restart ha"))
 	}
 	u.relocate()
 	return nil
@@ -82,7 +84,8 @@ func checkNode(self *api.Self) error {
 	case !member:
 		return coded.Refused(coded.CodeNotReady, "this host is not a member of a cluster").WithHint("stop its agent: systemctl disable --now ha")
 	case s.External != nil:
-		return coded.Refused(coded.CodeNotReady, "the cluster still replicates from an external source").WithHint("undo the takeover instead: systemctl disable --now ha; ha takeover --back")
+		return coded.Refused(coded.CodeNotReady, "the cluster still replicates from an external source").
+			WithHint("undo the takeover instead: systemctl disable --now ha; ha takeover --back")
 	case self.Leader == "" || s.Phase != raftfsm.PhaseSettled || s.Request != nil:
 		return coded.Refused(coded.CodeNotReady, "the cluster has no settled primary").WithHint(later)
 	case m.Witness, m.ID == s.Primary:

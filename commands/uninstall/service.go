@@ -65,13 +65,16 @@ func (s service) checkCanRun(m server) error {
 		return coded.Refused(coded.CodeNotReady, "%s already runs another server than the one in %s", s.name, m.dataDir).
 			WithHint("move that server to a unit and a my.cnf of its own, or if you do not need it: systemctl stop %s", s.name)
 	case s.user != "" && s.user != m.user:
-		return coded.Refused(coded.CodeNotReady, "%s would run mysqld as %s instead of %s", s.name, s.user, m.user).WithHint("set User= with: systemctl edit %s", s.name)
+		return coded.Refused(coded.CodeNotReady, "%s would run mysqld as %s instead of %s", s.name, s.user, m.user).
+			WithHint("set User= with: systemctl edit %s", s.name)
 	case program != nil && m.program != "" && resolved(program[1]) != m.program:
-		return coded.Refused(coded.CodeNotReady, "%s would open the data with %s instead of %s", s.name, program[1], m.program).WithHint("set ExecStart= with: systemctl edit --full %s", s.name)
+		return coded.Refused(coded.CodeNotReady, "%s would open the data with %s instead of %s", s.name, program[1], m.program).
+			WithHint("set ExecStart= with: systemctl edit --full %s", s.name)
 	case s.protectsHome && homeDirectory.MatchString(m.dataDir):
 		return coded.Refused(coded.CodeNotReady, "%s has no access to %s", s.name, m.dataDir).WithHint("set ProtectHome=no with: systemctl edit %s", s.name)
 	case s.frozen:
-		return coded.Refused(coded.CodeNotReady, "%s does not start while %s exists", s.name, frozenFile).WithHint("wait for apt to finish; if the file stays, follow the advice in it")
+		return coded.Refused(coded.CodeNotReady, "%s does not start while %s exists", s.name, frozenFile).
+			WithHint("wait for apt to finish; if the file stays, follow the advice in it")
 	}
 	return nil
 }

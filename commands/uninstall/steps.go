@@ -89,7 +89,8 @@ func (u *Uninstall) leave(ctx context.Context) error {
 		} else if other.Leader != "" && !slices.ContainsFunc(other.Raft, func(r api.RaftServer) bool { return r.ID == u.Node }) {
 			return nil
 		}
-		return cmp.Or[error](err, coded.Timeout("the cluster still depends on %s", u.cfg.Name).WithHint("follow the advice of `ha status`, and run `ha uninstall` again"))
+		return cmp.Or[error](err,
+			coded.Timeout("the cluster still depends on %s", u.cfg.Name).WithHint("follow the advice of `ha status`, and run `ha uninstall` again"))
 	})
 }
 

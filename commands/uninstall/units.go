@@ -54,5 +54,6 @@ func (u *Uninstall) startServer(ctx context.Context) error {
 		}
 		where = log + " and " + where
 	}
-	return coded.Failed("mysqld does not start: %w", err).WithHint("see the error log in %s, correct the options in %s, and run `ha uninstall` again", where, u.File)
+	return coded.Failed("mysqld does not start: %w", err).
+		WithHint("see the error log in %s, correct the options in %s, and run `ha uninstall` again", where, u.File)
 }

@@ -23,7 +23,9 @@ func (t *translation) leaderCommands() {
 			switch {
 			case s.kind != addsAddress || slices.Contains(addrs, s.addr):
 			case s.dev == "lo":
-				t.notTranslated(key, "the command adds an address to the loopback interface, as an LVS load balancer requires; ha does not move such an address, so add it when the host boots")
+				t.notTranslated(key,
+					"the command adds an address to the loopback interface, as an LVS load balancer requires; "+
+						"ha does not move such an address, so add it when the host boots")
 			default:
 				addrs = append(addrs, s.addr)
 				t.file.table("[[vip]]")

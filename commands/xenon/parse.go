@@ -73,7 +73,8 @@ func Parse(text []byte) (*File, error) {
 }
 
 func notXenon() error {
-	return coded.Usage("is not a Xenon configuration").WithHint("Use the file from `xenon -c FILE`, which has the sections %s.", strings.Join(sectionNames, ", "))
+	return coded.Usage("is not a Xenon configuration").
+		WithHint("Use the file from `xenon -c FILE`, which has the sections %s.", strings.Join(sectionNames, ", "))
 }
 
 // redactError returns the parser's message without the value that it quotes, which may be a password.

@@ -38,7 +38,8 @@ func (t *translation) policy() {
 		}
 	}
 	if ms, given := t.number("mysql.semi-sync-timeout-for-two-nodes", 0, maxMilliseconds); given {
-		t.notTranslated("mysql.semi-sync-timeout-for-two-nodes", "if the cluster has only two servers, run: ha config set acks_short=%s", clampMillis(ms, 500*time.Millisecond, time.Hour))
+		t.notTranslated("mysql.semi-sync-timeout-for-two-nodes",
+			"if the cluster has only two servers, run: ha config set acks_short=%s", clampMillis(ms, 500*time.Millisecond, time.Hour))
 	}
 }
 

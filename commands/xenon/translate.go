@@ -126,7 +126,9 @@ func (t *translation) node() {
 	if len(t.Join) > 0 {
 		t.file.set("join", t.Join, "")
 	} else {
-		t.out.Todo = append(t.out.Todo, "on all hosts but the first, add another agent's address to the configuration: join = [\"ADDRESS\"] (the --join flag of this command adds that line)")
+		t.out.Todo = append(t.out.Todo,
+			"on all hosts but the first, add another agent's address to the configuration: "+
+				"join = [\"ADDRESS\"] (the --join flag of this command adds that line)")
 	}
 	t.file.set("secret_file", "/etc/ha/secret", "the same on all hosts: create it with `ha keygen`")
 	if e, given := t.get("raft.super-idle"); given {

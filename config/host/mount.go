@@ -107,7 +107,8 @@ func RecordMount(path string) {
 		}
 		if _, err := os.Lstat(mountMark(dir)); errors.Is(err, fs.ErrNotExist) {
 			// If the marker cannot be written, go on without it.
-			_ = statefile.MountMark.At(mountMark(dir)).Write([]byte("A disk belongs on " + dir + ": ha keeps data on it. Remove this file if that is no longer true.\n"))
+			_ = statefile.MountMark.At(mountMark(dir)).Write([]byte("A disk belongs on " + dir +
+				": ha keeps data on it. Remove this file if that is no longer true.\n"))
 		}
 		return
 	}

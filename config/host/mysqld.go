@@ -37,11 +37,25 @@ func MysqldConfig(c *config.Config, serverID uint32, password string) mysqlctl.C
 		m.Host = "*"
 	}
 	in, _ := ReadInheritance(c) // the error is ignored here, because the agent does not start mysqld if the file is unreadable
-	return Inherit(c, mysqlctl.Config{Mysqld: m.Mysqld, DataDir: m.DataDir, Socket: m.EffectivePath(m.Socket), PidFile: m.EffectivePath(m.PidFile), LogFile: m.LogFile,
-		Host: m.Host, Port: m.Port, ServerID: serverID, ServerIDIsDefault: m.ServerID == 0, User: m.User, DefaultsFile: m.DefaultsFile, Options: m.Options,
-		Shared:      func() option.Set { return ReadClusterOptions(c).Live },
-		DataOptions: func() option.Set { return ReadClusterOptions(c).Data },
-		Account:     mysqlctl.Account{User: AgentAccount, Password: password}, Delay: c.Delay, ExtendStartTimeout: m.Found.StartTimeout}, in)
+	return Inherit(c, mysqlctl.Config{
+		Mysqld:             m.Mysqld,
+		DataDir:            m.DataDir,
+		Socket:             m.EffectivePath(m.Socket),
+		PidFile:            m.EffectivePath(m.PidFile),
+		LogFile:            m.LogFile,
+		Host:               m.Host,
+		Port:               m.Port,
+		ServerID:           serverID,
+		ServerIDIsDefault:  m.ServerID == 0,
+		User:               m.User,
+		DefaultsFile:       m.DefaultsFile,
+		Options:            m.Options,
+		Shared:             func() option.Set { return ReadClusterOptions(c).Live },
+		DataOptions:        func() option.Set { return ReadClusterOptions(c).Data },
+		Account:            mysqlctl.Account{User: AgentAccount, Password: password},
+		Delay:              c.Delay,
+		ExtendStartTimeout: m.Found.StartTimeout,
+	}, in)
 }
 
 // StoredMysqldConfig is like [MysqldConfig], but reads the node ID from disk and has no password. It is

@@ -41,13 +41,27 @@ func (h *Host) dataDirLayout(ctx context.Context) (out []finding) {
 	dir := h.Config.MySQL.DataDir
 	p := xtra.Place{DataDir: dir}
 	if err := p.Check(); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		out = append(out, finding{code: coded.CodePlace, text: err.Error(), do: "set mysql.data_dir to a directory or mount point that the agent can write to, with no other mount inside: until then the node cannot be rebuilt or restored"})
+		out = append(out, finding{
+			code: coded.CodePlace,
+			text: err.Error(),
+			do: "set mysql.data_dir to a directory or mount point that the agent can write to, with no other mount inside: " +
+				"until then the node cannot be rebuilt or restored",
+		})
 	}
 	if option, err := mysqlctl.ExternalDataOption(ctx, h.Mysqld); err == nil && option != "" {
-		out = append(out, finding{code: coded.CodePlace, text: "some data files are outside the data directory (" + option + ")", do: "move them into " + dir + ": until then the node cannot be rebuilt"})
+		out = append(out, finding{
+			code: coded.CodePlace,
+			text: "some data files are outside the data directory (" + option + ")",
+			do:   "move them into " + dir + ": until then the node cannot be rebuilt",
+		})
 	}
 	if space, err := p.Space(); err == nil && !space.Fits(p.DataSize()) {
-		out = append(out, finding{code: coded.CodeNoSpace, text: fmt.Sprintf("the data directory uses %s, and its disk has only %s free, of which ha reserves %s", size.Text(p.DataSize()), size.Text(space.Free), size.Text(space.Reserve)), do: "free up space for a second copy of the data: rebuilding this node clones the new data before it deletes the old"})
+		out = append(out, finding{
+			code: coded.CodeNoSpace,
+			text: fmt.Sprintf("the data directory uses %s, and its disk has only %s free, of which ha reserves %s",
+				size.Text(p.DataSize()), size.Text(space.Free), size.Text(space.Reserve)),
+			do: "free up space for a second copy of the data: rebuilding this node clones the new data before it deletes the old",
+		})
 	}
 	return out
 }

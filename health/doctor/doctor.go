@@ -46,7 +46,8 @@ type finding struct {
 func (h *Host) CheckHost(ctx context.Context, fix bool) []api.Finding {
 	found := slices.Concat(h.configWarnings(), h.otherManagers(), h.clock(), h.missingDisk(), h.backupEncryption())
 	if !h.Config.Witness {
-		found = slices.Concat(found, h.mysqlUnits(), h.unitFile(), h.unmanagedMysqld(), h.appArmor(), h.dataDirLayout(ctx), h.disks(), h.process(), h.copying(ctx))
+		found = slices.Concat(found,
+			h.mysqlUnits(), h.unitFile(), h.unmanagedMysqld(), h.appArmor(), h.dataDirLayout(ctx), h.disks(), h.process(), h.copying(ctx))
 		if !h.Agent { // a running agent has already logged these
 			found = append(found, h.overrides(ctx)...)
 		}

@@ -36,7 +36,8 @@ func Drift(primary, replica string, nodes map[string]map[string]string, hasEvent
 		switch {
 		case variable.FixedDefault(d.name) != "":
 			found = append(found, raftfsm.Problem{Code: coded.CodeClusterOptions,
-				Text: fmt.Sprintf("its data were created with %s=%s, but those of the primary %s with %s", d.name, nodes[replica][d.name], primary, nodes[primary][d.name]),
+				Text: fmt.Sprintf("its data were created with %s=%s, but those of the primary %s with %s",
+					d.name, nodes[replica][d.name], primary, nodes[primary][d.name]),
 				Next: "ha rebuild --node " + replica + " --from " + primary})
 		case !d.advice:
 			names = append(names, d.name)

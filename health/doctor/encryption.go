@@ -39,5 +39,9 @@ func (h *Host) unencryptedCopies(ctx context.Context, monitor *mysqlctl.Monitor)
 	if len(places) == 0 {
 		return nil
 	}
-	return []finding{{code: coded.CodeClearCopy, text: variable + " is ON, but " + monitor.Flavor().Product() + " decrypts the binary log when it sends it: row changes are stored unencrypted in " + strings.Join(places, ", and in ")}}
+	return []finding{{
+		code: coded.CodeClearCopy,
+		text: variable + " is ON, but " + monitor.Flavor().Product() +
+			" decrypts the binary log when it sends it: row changes are stored unencrypted in " + strings.Join(places, ", and in "),
+	}}
 }

@@ -111,7 +111,11 @@ func (h *Host) unmanagedMysqld() []finding {
 	if unit != "" {
 		who += ", started by " + unit
 	}
-	return []finding{{code: coded.CodeMysqldRunning, text: "a mysqld runs on " + h.Config.MySQL.DataDir + " (" + who + "), but it was not started by an agent", do: do}}
+	return []finding{{
+		code: coded.CodeMysqldRunning,
+		text: "a mysqld runs on " + h.Config.MySQL.DataDir + " (" + who + "), but it was not started by an agent",
+		do:   do,
+	}}
 }
 
 // unitOf returns the systemd service that a process belongs to.
@@ -156,7 +160,12 @@ func (h *Host) overrides(ctx context.Context) (out []finding) {
 	}
 	for _, p := range pairs {
 		if !strings.HasPrefix(p[0], "server_id=") || c.ServerID != 0 {
-			out = append(out, finding{code: coded.CodeOption, advisory: true, text: "the configuration has " + p[0] + ", but ha starts mysqld with " + p[1], do: "no action is needed if you accept ha's value: docs/reference/configuration.md explains why ha sets it"})
+			out = append(out, finding{
+				code:     coded.CodeOption,
+				advisory: true,
+				text:     "the configuration has " + p[0] + ", but ha starts mysqld with " + p[1],
+				do:       "no action is needed if you accept ha's value: docs/reference/configuration.md explains why ha sets it",
+			})
 		}
 	}
 	return out
@@ -167,5 +176,9 @@ func (h *Host) clock() []finding {
 	if !platform.ClockUnsynchronised() {
 		return nil
 	}
-	return []finding{{code: coded.CodeClock, text: "this host's clock is not synchronised", do: "start chrony or systemd-timesyncd on the host, not in a container: event times and point-in-time restores depend on the clock"}}
+	return []finding{{
+		code: coded.CodeClock,
+		text: "this host's clock is not synchronised",
+		do:   "start chrony or systemd-timesyncd on the host, not in a container: event times and point-in-time restores depend on the clock",
+	}}
 }

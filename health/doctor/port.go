@@ -59,7 +59,10 @@ func (h *Host) address() []finding {
 	if a, err := netip.ParseAddr(host); err != nil || !a.Is6() || a.Is4In6() {
 		return nil
 	}
-	return []finding{{code: coded.CodeIPv6Donor, text: "mysql.host is an IPv6 address, " + host + ", which MySQL's CLONE does not accept: no other node can be cloned from this one"}}
+	return []finding{{
+		code: coded.CodeIPv6Donor,
+		text: "mysql.host is an IPv6 address, " + host + ", which MySQL's CLONE does not accept: no other node can be cloned from this one",
+	}}
 }
 
 // mayRead reports whether this process may read a file in the data directory, which it needs to see mysqld's lock.

@@ -20,10 +20,18 @@ func (h *Host) process() (out []finding) {
 	pid, _ := h.mysqld()
 	files := h.openFiles(pid)
 	if files < fewFiles {
-		out = append(out, finding{code: coded.CodeLimits, text: fmt.Sprintf("mysqld can open only %d files", files), do: "raise the open files limit with LimitNOFILE in the systemd unit, as ha.service does, or with ulimit -n"})
+		out = append(out, finding{
+			code: coded.CodeLimits,
+			text: fmt.Sprintf("mysqld can open only %d files", files),
+			do:   "raise the open files limit with LimitNOFILE in the systemd unit, as ha.service does, or with ulimit -n",
+		})
 	}
 	if !process.CanCloseSockets() {
-		out = append(out, finding{code: coded.CodeSlowDisconnect, text: "the kernel lacks pidfd_getfd (Linux 5.6): when this node stops being the primary, ha must disconnect each client with KILL, and any that it cannot kill within a second stay connected"})
+		out = append(out, finding{
+			code: coded.CodeSlowDisconnect,
+			text: "the kernel lacks pidfd_getfd (Linux 5.6): " +
+				"when this node stops being the primary, ha must disconnect each client with KILL, and any that it cannot kill within a second stay connected",
+		})
 	}
 	if pid == 0 {
 		return out
@@ -31,7 +39,11 @@ func (h *Host) process() (out []finding) {
 	status := fmt.Sprintf("/proc/%d/status", pid)
 	swapped, held := h.kilobytes(status, "VmSwap:"), h.kilobytes(status, "VmRSS:")
 	if swapped > 256<<20 && swapped > (swapped+held)/10 {
-		out = append(out, finding{code: coded.CodeSwapped, text: fmt.Sprintf("%s of mysqld's memory is in swap, and %s is resident: mysqld may stall for seconds and appear hung", size.Text(swapped), size.Text(held))})
+		out = append(out, finding{
+			code: coded.CodeSwapped,
+			text: fmt.Sprintf("%s of mysqld's memory is in swap, and %s is resident: mysqld may stall for seconds and appear hung",
+				size.Text(swapped), size.Text(held)),
+		})
 	}
 	return out
 }

@@ -43,7 +43,8 @@ func CheckHost(ctx context.Context, c *config.Config, file string) []api.Finding
 func Run(ctx context.Context, c *config.Config, file string, login string, fix bool) (api.Diagnosis, error) {
 	for _, dir := range []string{c.DataDir, c.MySQL.DataDir} {
 		if _, err := os.ReadDir(dir); errors.Is(err, fs.ErrPermission) {
-			return api.Diagnosis{}, coded.Usage("the current user cannot read the data directories: %w", err).WithHint("run the command as the agent's user, usually root")
+			return api.Diagnosis{}, coded.Usage("the current user cannot read the data directories: %w", err).
+				WithHint("run the command as the agent's user, usually root")
 		}
 	}
 	h := NewHost(c, file)

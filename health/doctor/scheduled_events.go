@@ -41,5 +41,8 @@ func (h *Host) idleEvents(ctx context.Context, s *mysqlctl.Server) []finding {
 	if len(events) == 0 {
 		return nil
 	}
-	return []finding{{code: coded.CodeScheduler, text: fmt.Sprintf("event_scheduler is %s: enabled events, such as %s, do not run while this server is the primary", v["event_scheduler"], events[0])}}
+	return []finding{{
+		code: coded.CodeScheduler,
+		text: fmt.Sprintf("event_scheduler is %s: enabled events, such as %s, do not run while this server is the primary", v["event_scheduler"], events[0]),
+	}}
 }

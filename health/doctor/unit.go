@@ -36,15 +36,24 @@ func (h *Host) unitFile() (out []finding) {
 		}
 	}
 	if set["RuntimeDirectory"] != "" && !slices.Contains([]string{"yes", "restart"}, set["RuntimeDirectoryPreserve"]) {
-		out = append(out, finding{code: coded.CodeUnit, text: file + " lacks RuntimeDirectoryPreserve=yes: whenever the agent restarts, it loses its lease, and its server stops being the primary",
-			do: "add that line under [Service], then: systemctl daemon-reload"})
+		out = append(out, finding{
+			code: coded.CodeUnit,
+			text: file + " lacks RuntimeDirectoryPreserve=yes: whenever the agent restarts, it loses its lease, and its server stops being the primary",
+			do:   "add that line under [Service], then: systemctl daemon-reload",
+		})
 	}
 	if !strings.Contains(set["ExecStopPost"], "--hand-over") && !h.Config.Witness {
-		out = append(out, finding{code: coded.CodeUnit, text: file + " lacks the ExecStopPost line with --hand-over: if all agents crash and stay down, commits hang",
-			do: "copy that line from deploy/systemd/ha.service, then: systemctl daemon-reload"})
+		out = append(out, finding{
+			code: coded.CodeUnit,
+			text: file + " lacks the ExecStopPost line with --hand-over: if all agents crash and stay down, commits hang",
+			do:   "copy that line from deploy/systemd/ha.service, then: systemctl daemon-reload",
+		})
 	}
 	if len(h.enabledUnits("ha.service")) > 0 && len(h.enabledUnits("ha-step-down.service")) == 0 {
-		out = append(out, finding{code: coded.CodeNoStepDown, text: "ha-step-down.service is not enabled: when this host is shut down as the primary, systemd stops mysqld before another node has taken over"})
+		out = append(out, finding{
+			code: coded.CodeNoStepDown,
+			text: "ha-step-down.service is not enabled: when this host is shut down as the primary, systemd stops mysqld before another node has taken over",
+		})
 	}
 	return out
 }
@@ -52,7 +61,8 @@ func (h *Host) unitFile() (out []finding) {
 // unit reads the [Service] section of a unit and its drop-in files. The last value of a key wins.
 func (h *Host) unit(name string) (file string, set map[string]string) {
 	set = make(map[string]string)
-	for _, dir := range []string{"/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"} {
+	for _, dir := range []string{"/etc/systemd/system",
+		"/run/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"} {
 		if _, err := os.Stat(h.path(filepath.Join(dir, name))); err == nil && file == "" {
 			file = filepath.Join(dir, name)
 		}

@@ -55,7 +55,8 @@ func (b *statusBuilder) reviewAdvice(code, node string, next advice) advice {
 	if member && curedByRebuild(code, next) {
 		switch why, commitsWait := raftfsm.NotRebuilt(&b.State, b.View, m.ID); {
 		case commitsWait:
-			return advice{text: "no rebuild starts while " + why + ": run `ha config set availability=available`, and set it back to strict once " + m.Name + " is rebuilt"}
+			return advice{text: "no rebuild starts while " + why +
+				": run `ha config set availability=available`, and set it back to strict once " + m.Name + " is rebuilt"}
 		case why != "":
 			return advice{text: "run `ha rebuild --node " + m.Name + " --from " + b.primary.Name + "`. No rebuild starts automatically: " + why}
 		}
@@ -124,7 +125,8 @@ func (b *statusBuilder) changeStalled() string {
 	case stalled != "" && b.View.PhaseAge >= raftfsm.StalledAfter:
 		return stalled
 	case b.View.PhaseAge >= phaseStallTimeout:
-		return "see the issues of the nodes and the log of the agent on " + b.name(b.Leader) + ": this step has taken " + seconds(b.View.PhaseAge) + Colon(b.Doing)
+		return "see the issues of the nodes and the log of the agent on " + b.name(b.Leader) + ": this step has taken " +
+			seconds(b.View.PhaseAge) + Colon(b.Doing)
 	}
 	return ""
 }
@@ -183,7 +185,8 @@ func (b *statusBuilder) nodeStalled(code string, m raftfsm.Member) string {
 		return "see " + coded.CodeErrant + ": replication is not started on a server with errant transactions"
 	case code != coded.CodeNotAcking:
 	case acker && n.Detached >= attachTimeout:
-		return "see the log of the agent on " + m.Name + ", and check whether " + b.primary.Name + " accepts its connection: it has not acknowledged for " + seconds(n.Detached)
+		return "see the log of the agent on " + m.Name + ", and check whether " + b.primary.Name +
+			" accepts its connection: it has not acknowledged for " + seconds(n.Detached)
 	case !acker && n.StalledFor >= raftfsm.StalledAfter:
 		return "see SHOW PROCESSLIST on " + m.Name + ": its applier is not catching up with the primary"
 	}
@@ -196,7 +199,8 @@ func (b *statusBuilder) startAgentAdvice(m raftfsm.Member) (start, revive string
 	start, lost := "start it: systemctl start ha on "+m.Name, "; if the host is permanently lost: ha remove "+m.Name+" --gone"
 	switch r := cmp.Or(b.Reports[m.ID].Report, b.Reports[b.Self].Report, &raftfsm.Report{}); {
 	case r.Pod:
-		start, lost = "see why its pod does not run: kubectl describe pod "+m.Name, "; if its volume is permanently lost: kubectl delete pvc/data-"+m.Name+" pod/"+m.Name
+		start, lost = "see why its pod does not run: kubectl describe pod "+
+			m.Name, "; if its volume is permanently lost: kubectl delete pvc/data-"+m.Name+" pod/"+m.Name
 	case r.Container:
 		start = "start the container of " + m.Name
 	}

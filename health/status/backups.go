@@ -124,7 +124,8 @@ func (b *statusBuilder) whyNoWorker(duty api.BackupDuty) (why, next string) {
 	case !b.up(duty.Worker):
 		why, next = worker+" is to do that for "+duty.Store+", but does not answer", "start the agent on "+worker+", or let another data node reach the store"
 	default:
-		why, next = worker+" is to do that for "+duty.Store+", but has not begun", "read the log of the agent on "+worker+", and check the settings with `ha backup config`"
+		why, next = worker+" is to do that for "+duty.Store+", but has not begun", "read the log of the agent on "+worker+
+			", and check the settings with `ha backup config`"
 	}
 	causes := []string{why}
 	for _, m := range b.liveMembers(func(r *raftfsm.Report) bool { return r.Backups != nil && r.Backups.Unable != "" }) {

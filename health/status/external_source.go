@@ -38,6 +38,7 @@ func (b *statusBuilder) externalSourceIssues() {
 	b.issue(api.Info, coded.CodeFollows, "", "when the cluster has caught up with the source, run: ha cutover",
 		"all nodes are read-only and replicate from %s, which accepts the writes", f.Address)
 	if f.LagSeconds == nil {
-		b.issue(api.Critical, coded.CodeNotReceived, f.Receiver, "check that the source is running and that "+f.Receiver+" can reach it", "%s is not receiving transactions from the external source %s: %s", f.Receiver, f.Address, f.Why)
+		b.issue(api.Critical, coded.CodeNotReceived, f.Receiver, "check that the source is running and that "+f.Receiver+" can reach it",
+			"%s is not receiving transactions from the external source %s: %s", f.Receiver, f.Address, f.Why)
 	}
 }

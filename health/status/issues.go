@@ -91,7 +91,8 @@ func (b *statusBuilder) noQuorum() {
 	up := len(voters) - len(silent)
 	switch {
 	case len(voters) == 0:
-		b.issue(api.Critical, coded.CodeNoQuorum, "", "start the other agents, and see this agent's log; `ha setup` or `ha agent` without --join bootstraps a cluster",
+		b.issue(api.Critical, coded.CodeNoQuorum,
+			"", "start the other agents, and see this agent's log; `ha setup` or `ha agent` without --join bootstraps a cluster",
 			"no cluster has been bootstrapped yet")
 	case up >= need:
 		b.issue(api.Critical, coded.CodeNoQuorum, "", "wait a second; if this persists, check the agents' logs and the network between the hosts",
@@ -201,7 +202,8 @@ func (b *statusBuilder) blockedIssue(missing string) {
 		why = fmt.Sprintf("%d of its %d acknowledging replicas must report their position, but only %d answer", raftfsm.Need(s.Ackers, s.K), len(s.Ackers), up)
 	}
 	b.issue(api.Critical, coded.CodeCannotClose, "", missing,
-		"epoch %d cannot be closed without %s: %s (`ha failover --allow-data-loss --dry-run` shows what a forced failover would lose)", s.Epoch, b.primary.Name, why)
+		"epoch %d cannot be closed without %s: %s (`ha failover --allow-data-loss --dry-run` shows what a forced failover would lose)",
+		s.Epoch, b.primary.Name, why)
 }
 
 func (b *statusBuilder) attachedAckers() (n int) {
@@ -236,7 +238,8 @@ func (b *statusBuilder) ackIssues() {
 		next := ""
 		if s.Policy.Availability == raftfsm.Strict {
 			next = cmp.Or(raftfsm.EndMaintenanceAdvice(s), "bring the replicas back: see their issues") +
-				". If the replicas are permanently lost or must be rebuilt, run `ha config set availability=available` to allow writes until a replica acknowledges again"
+				". If the replicas are permanently lost or must be rebuilt, " +
+				"run `ha config set availability=available` to allow writes until a replica acknowledges again"
 		}
 		b.issue(api.Critical, coded.CodeAcksShort, "", next,
 			"only %d of %d required replicas acknowledge commits: writes are blocked", attached, want)
@@ -250,12 +253,16 @@ func (b *statusBuilder) ackIssues() {
 	for _, uuid := range b.strays() {
 		if m, isMember := b.memberWithUUID(uuid); isMember {
 			name := m.Name
-			b.issue(api.Critical, coded.CodeStrayAcker, name, "ha is locking the node's replication account to disconnect it; if this persists, restart the agent on "+name,
-				"the agent of %s acknowledges commits of %s but is not in the ack set: a failover would lose any commit that only this agent has received", name, b.primary.Name)
+			b.issue(api.Critical, coded.CodeStrayAcker,
+				name, "ha is locking the node's replication account to disconnect it; if this persists, restart the agent on "+name,
+				"the agent of %s acknowledges commits of %s but is not in the ack set: a failover would lose any commit that only this agent has received",
+				name, b.primary.Name)
 			continue
 		}
 		b.issue(api.Critical, coded.CodeStrayAcker, b.primary.Name, "",
-			"%s acknowledges commits of %s but is not a member: ha keeps killing its connection, because a failover would lose any commit that only this server has received", raftfsm.ServerText(uuid), b.primary.Name)
+			"%s acknowledges commits of %s but is not a member: "+
+				"ha keeps killing its connection, because a failover would lose any commit that only this server has received",
+			raftfsm.ServerText(uuid), b.primary.Name)
 	}
 	_, slowDisk := raftfsm.SlowPrimaryDisk(s, b.View)
 	waitForDisk := slowDisk && attached >= s.K && b.report.WaitingFor < b.report.SlowCommitTime()
@@ -294,14 +301,16 @@ func (b *statusBuilder) maintenanceIssue(m raftfsm.Member) {
 		b.issue(api.Warning, coded.CodeMaintenance, m.Name, "do not work on its mysqld: run `ha switchover` first, or `ha maintenance "+m.Name+" off`",
 			"%s became the primary before its maintenance could begin", m.Name)
 	case b.State.IsAcker(m.ID):
-		b.issue(api.Info, coded.CodeMaintenance, m.Name, "do not begin work on its mysqld; if this lasts, repair another replica or run `ha maintenance "+m.Name+" off`",
+		b.issue(api.Info, coded.CodeMaintenance,
+			m.Name, "do not begin work on its mysqld; if this lasts, repair another replica or run `ha maintenance "+m.Name+" off`",
 			"%s is still in the ack set, but was put under maintenance %s", m.Name, m.Maintenance)
 	case m.MaintainedUntil == 0:
 		b.issue(api.Info, coded.CodeMaintenance, m.Name, "", "%s is under maintenance %s", m.Name, m.Maintenance)
 	case b.Now.Before(until):
 		b.issue(api.Info, coded.CodeMaintenance, m.Name, "", "%s is under maintenance until %s %s", m.Name, until.Format(time.DateTime), m.Maintenance)
 	default:
-		b.issue(api.Warning, coded.CodeMaintenance, m.Name, "", "%s is still under maintenance, which should have ended at %s, %s", m.Name, until.Format(time.DateTime), m.Maintenance)
+		b.issue(api.Warning, coded.CodeMaintenance, m.Name,
+			"", "%s is still under maintenance, which should have ended at %s, %s", m.Name, until.Format(time.DateTime), m.Maintenance)
 	}
 }
 
@@ -351,7 +360,8 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		return
 	}
 	if r.Stopping && r.Mysqld != raftfsm.MysqldDown {
-		b.advisedIssue(api.Warning, coded.CodeMysqldDown, m.Name, waitAdvice("wait: a clean shutdown can take minutes"), "mysqld of %s is shutting down, as requested", m.Name)
+		b.advisedIssue(api.Warning, coded.CodeMysqldDown,
+			m.Name, waitAdvice("wait: a clean shutdown can take minutes"), "mysqld of %s is shutting down, as requested", m.Name)
 		return
 	}
 	switch r.Mysqld {

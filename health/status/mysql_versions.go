@@ -50,7 +50,8 @@ func (b *statusBuilder) seriesIssue() {
 		severity = api.Warning
 		next = "upgrade " + strings.Join(older, ", ") + " now: replication from a newer source to an older replica can fail"
 	case len(older) > 0:
-		next = fmt.Sprintf("upgrade %s, one at a time; upgrade %s last (`ha mysqld restart --pending` keeps that order)", strings.Join(older, ", "), b.primary.Name)
+		next = fmt.Sprintf("upgrade %s, one at a time; upgrade %s last (`ha mysqld restart --pending` keeps that order)",
+			strings.Join(older, ", "), b.primary.Name)
 	default:
 		next = "ha switchover, then upgrade " + b.primary.Name
 	}

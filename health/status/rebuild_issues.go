@@ -19,7 +19,8 @@ func (b *statusBuilder) rebuildIssue(m raftfsm.Member, r *raftfsm.RebuildReport)
 	}
 	text += Colon(lease.Why)
 	if r != nil && r.Err != "" {
-		b.advisedIssue(api.Warning, coded.CodeRebuild, m.Name, waitAdvice("wait: the rebuild is retried; if it fails again, see the log of its agent"), "%s; it failed: %s", text, r.Err)
+		b.advisedIssue(api.Warning, coded.CodeRebuild, m.Name,
+			waitAdvice("wait: the rebuild is retried; if it fails again, see the log of its agent"), "%s; it failed: %s", text, r.Err)
 		return
 	}
 	if r != nil && !r.Done {
@@ -53,7 +54,8 @@ func (b *statusBuilder) rebuildBacklogIssues(m raftfsm.Member, r *raftfsm.Report
 	}
 	if _, acker := b.State.Acker(m.ID); !requested && !leased && !acker {
 		if why := raftfsm.RebuildBackoff(&b.State, b.View, m.ID); why != "" {
-			b.issue(api.Warning, coded.CodeRebuild, m.Name, "see the log of its agent, or start a rebuild now: ha rebuild --node "+m.Name+" --from best", "%s is not being rebuilt: %s", m.Name, why)
+			b.issue(api.Warning, coded.CodeRebuild, m.Name,
+				"see the log of its agent, or start a rebuild now: ha rebuild --node "+m.Name+" --from best", "%s is not being rebuilt: %s", m.Name, why)
 		}
 	}
 	if r.OldWhy != "" {

@@ -24,13 +24,15 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 			next = "inspect the transactions, then rebuild the node: ha rebuild --node " + m.Name + " --from best"
 		}
 		b.issue(api.Warning, coded.CodeErrant, m.Name, next,
-			"%s has %s that %s lacks: %s%s", m.Name, Plural(int(errant.Count()), "transaction", "transactions"), b.primary.Name, errant, b.errantCause(errant, r))
+			"%s has %s that %s lacks: %s%s",
+			m.Name, Plural(int(errant.Count()), "transaction", "transactions"), b.primary.Name, errant, b.errantCause(errant, r))
 	}
 	rep := r.Replica
 	switch no := raftfsm.NotProvisioned(&b.State, b.View, m.ID); {
 	case no.Code != "":
 		b.issue(api.Warning, coded.CodeNotFilled, m.Name, provisionAdvice(b.serverFlavor(), no.Code, m.Name, b.primary.Name),
-			"%s is empty and cannot be provisioned: the binary logs of %s do not contain all the data, and cloning is not possible: %s", m.Name, b.primary.Name, no.Text)
+			"%s is empty and cannot be provisioned: the binary logs of %s do not contain all the data, and cloning is not possible: %s",
+			m.Name, b.primary.Name, no.Text)
 	case rep == nil || rep.SQLError == "" && !b.serving:
 		// Without a primary there is nothing to replicate from.
 		if b.serving {
@@ -39,7 +41,8 @@ func (b *statusBuilder) replicaIssues(m raftfsm.Member, r *raftfsm.Report) {
 	case rep.SQLError != "":
 		next := b.adviceFor(applyAdvice, rep.Decoded().SQLClass, m.Name, "")
 		if b.impasse != nil && next.rebuild {
-			next = advice{text: "repair the rows or tables mentioned in the error on " + m.Name + ". Do not rebuild it now: it may have the only copy of the last transactions"}
+			next = advice{text: "repair the rows or tables mentioned in the error on " + m.Name +
+				". Do not rebuild it now: it may have the only copy of the last transactions"}
 		} else if p := b.State.Policy; b.serving && p.RebuildDiverged && p.RebuildBroken > 0 {
 			next.text += "; if replication stays stopped for " + p.RebuildBroken.String() + ", the replica is rebuilt from a healthy node (rebuild_broken)"
 		}
@@ -119,12 +122,14 @@ func (b *statusBuilder) witnessReceiverIssue(m raftfsm.Member, r *raftfsm.Report
 func (b *statusBuilder) receiverIssue(m raftfsm.Member, rep *raftfsm.ReplicaReport) {
 	switch {
 	case rep.IORunning:
-		next := waitAdvice("wait: " + b.primary.Name + " may be searching its binary logs; if this persists, check the network, the disk and relay_log_space_limit of " + m.Name)
+		next := waitAdvice("wait: " + b.primary.Name +
+			" may be searching its binary logs; if this persists, check the network, the disk and relay_log_space_limit of " + m.Name)
 		b.notReplicating(m, next, "it is connected but receives nothing")
 	case rep.IOError != "":
 		b.notReplicating(m, b.adviceFor(receiveAdvice, rep.Decoded().IODetail, m.Name, ""), "it does not receive transactions: "+rep.IOError)
 	case rep.IOWanted && rep.SQLRunning:
-		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: the replica is connecting to the primary"), "%s is connecting to %s", m.Name, b.primary.Name)
+		b.advisedIssue(api.Info, coded.CodeNotAcking,
+			m.Name, waitAdvice("wait: the replica is connecting to the primary"), "%s is connecting to %s", m.Name, b.primary.Name)
 	default:
 		b.notReplicating(m, startThreadsAdvice, "it does not receive transactions")
 	}
@@ -155,7 +160,8 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 	case isDelayed(m, b.Reports[m.ID].Report): // its lag is not an issue
 	case apply.StalledFor >= raftfsm.StalledAfter:
 		b.issue(api.Warning, coded.CodeStands, m.Name, "",
-			"%s has applied nothing for %s, and %s", m.Name, seconds(apply.StalledFor), Plural(int(apply.Backlog), "received transaction waits", "received transactions wait"))
+			"%s has applied nothing for %s, and %s",
+			m.Name, seconds(apply.StalledFor), Plural(int(apply.Backlog), "received transaction waits", "received transactions wait"))
 	case rep.Lag > limit:
 		b.issue(api.Warning, coded.CodeLag, m.Name, "", "%s lags by %s%s", m.Name, seconds(rep.Lag), Colon(apply.BacklogText()))
 	}
@@ -171,6 +177,7 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 		}
 		b.issue(api.Info, coded.CodeNotAcking, m.Name, next, "%s replicates but is not in the ack set", m.Name)
 	case !b.attached(m.ID):
-		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, waitAdvice("wait: the replica is connecting to the primary"), "%s is in the ack set but is not acknowledging", m.Name)
+		b.advisedIssue(api.Info, coded.CodeNotAcking,
+			m.Name, waitAdvice("wait: the replica is connecting to the primary"), "%s is in the ack set but is not acknowledging", m.Name)
 	}
 }

@@ -13,8 +13,10 @@ func (b *statusBuilder) rollingIssue() {
 	left := r.Remaining()
 	switch {
 	case r.State == api.RollingRunning:
-		b.issue(api.Info, coded.CodeRolling, "", "", "a rolling restart by %s has finished %d of %d nodes%s", r.By, len(r.Nodes)-len(left), len(r.Nodes), Colon(r.Doing))
+		b.issue(api.Info, coded.CodeRolling,
+			"", "", "a rolling restart by %s has finished %d of %d nodes%s", r.By, len(r.Nodes)-len(left), len(r.Nodes), Colon(r.Doing))
 	case r.State == api.RollingFailed && r.Error != nil:
-		b.issue(api.Warning, coded.CodeRollingStopped, "", "", "the rolling restart by %s stopped without finishing %s: %s", r.By, strings.Join(left, ", "), r.Error.Msg)
+		b.issue(api.Warning, coded.CodeRollingStopped,
+			"", "", "the rolling restart by %s stopped without finishing %s: %s", r.By, strings.Join(left, ", "), r.Error.Msg)
 	}
 }

@@ -58,7 +58,8 @@ func (b *statusBuilder) successorIssue() {
 		not = append(not, m.Name+" ("+why+")")
 	}
 	if len(not) > 0 {
-		b.issue(api.Warning, coded.CodeNoSuccessor, "", "see the replicas' issues; if "+b.primary.Name+" fails before those issues are fixed, restart that server",
+		b.issue(api.Warning, coded.CodeNoSuccessor,
+			"", "see the replicas' issues; if "+b.primary.Name+" fails before those issues are fixed, restart that server",
 			"no node could take over from %s within seconds: %s", b.primary.Name, strings.Join(not, "; "))
 	}
 }

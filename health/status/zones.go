@@ -28,7 +28,8 @@ func (b *statusBuilder) zoneIssues() {
 		b.issue(api.Warning, coded.CodeOneZone, "", "set zone in the configuration of "+b.primary.Name+", and restart its agent",
 			"the primary %s has no zone, so its commits may stay in one zone", b.primary.Name)
 	default:
-		b.issue(api.Warning, coded.CodeOneZone, "", "", "commits may be acknowledged only within zone %s, so the loss of that zone could lose rows", b.primary.Zone)
+		b.issue(api.Warning, coded.CodeOneZone,
+			"", "", "commits may be acknowledged only within zone %s, so the loss of that zone could lose rows", b.primary.Zone)
 	}
 	preferred := s.Policy.PrimaryZones
 	best := b.primary
@@ -41,7 +42,8 @@ func (b *statusBuilder) zoneIssues() {
 		}
 	}
 	if best.ID != s.Primary {
-		b.issue(api.Info, coded.CodePrimaryZone, "", "ha switchover", "the primary %s is not in the preferred zone %s, where %s could take over", b.primary.Name, best.Zone, best.Name)
+		b.issue(api.Info, coded.CodePrimaryZone, "", "ha switchover",
+			"the primary %s is not in the preferred zone %s, where %s could take over", b.primary.Name, best.Zone, best.Name)
 	}
 }
 

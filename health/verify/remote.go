@@ -28,7 +28,8 @@ func answer(ctx context.Context, own *mysqlctl.Server, q api.AskData, ready func
 	_, err := own.Replica.WaitExecuted(limited, q.Await)
 	cancel()
 	if err != nil {
-		return api.DataNote{}, coded.Timeout("the node did not catch up with the primary within %s: %w", catchUpTimeout, err).WithHint("wait until its lag is small (`ha status`)")
+		return api.DataNote{}, coded.Timeout("the node did not catch up with the primary within %s: %w", catchUpTimeout, err).
+			WithHint("wait until its lag is small (`ha status`)")
 	}
 	r, err := own.Tables.Reader(ctx)
 	if err != nil {

@@ -439,8 +439,14 @@ func (c *Comparer) compareLocked(ctx context.Context, t compare.Table, g compare
 	}
 	for _, n := range with {
 		c.ranges[rangeKey(n, t)]++
-		c.result.Open = append(c.result.Open, api.Difference{Node: n.Name, Schema: t.Schema, Object: "table " + t.Name, Range: rangeText(t, g), Engine: t.Engine,
-			Text: "its rows could not be locked long enough to be compared: " + last.Error()})
+		c.result.Open = append(c.result.Open, api.Difference{
+			Node:   n.Name,
+			Schema: t.Schema,
+			Object: "table " + t.Name,
+			Range:  rangeText(t, g),
+			Engine: t.Engine,
+			Text:   "its rows could not be locked long enough to be compared: " + last.Error(),
+		})
 	}
 	return nil
 }

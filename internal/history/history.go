@@ -95,7 +95,13 @@ func (l Line) With(h History) Line {
 // Forked returns the line that continues with a new history of the same cluster. The suffix must be unique in it.
 func (l Line) Forked(suffix string, cause Cause, unixMilli int64, fork gtid.Set) Line {
 	now := l.Current()
-	h := History{ID: fmt.Sprintf("%s-%s", now.Cluster, suffix), Cluster: now.Cluster, Cause: cause, Began: time.UnixMilli(unixMilli).UTC(), Replaces: now.Replaces}
+	h := History{
+		ID:       fmt.Sprintf("%s-%s", now.Cluster, suffix),
+		Cluster:  now.Cluster,
+		Cause:    cause,
+		Began:    time.UnixMilli(unixMilli).UTC(),
+		Replaces: now.Replaces,
+	}
 	if !fork.IsEmpty() {
 		h.Fork = fork
 	}

@@ -61,7 +61,15 @@ func newChaos(ctx context.Context, l layout, seed uint64, mysqld, keep string) (
 			return nil, err
 		}
 	}
-	c.lab, err = lab.Up(ctx, lab.Options{Hosts: l.data, Witnesses: l.witnesses, KeepLog: l.keepLog, ByMysqld: l.byMysqld, Clients: 2, Dir: c.dir, Mysqld: mysqld})
+	c.lab, err = lab.Up(ctx, lab.Options{
+		Hosts:     l.data,
+		Witnesses: l.witnesses,
+		KeepLog:   l.keepLog,
+		ByMysqld:  l.byMysqld,
+		Clients:   2,
+		Dir:       c.dir,
+		Mysqld:    mysqld,
+	})
 	if err != nil {
 		return c, err
 	}

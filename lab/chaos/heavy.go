@@ -34,7 +34,8 @@ func (h *heavy) createTables(ctx context.Context) error {
 		"CREATE TABLE batches (batch INT PRIMARY KEY)",
 		// Each rebuild of this table computes a hash of 2 MB for each row.
 		"CREATE TABLE slow (id INT PRIMARY KEY, v CHAR(128) AS (SHA2(REPEAT(LPAD(id, 4, '0'), 500000), 512)) STORED)",
-		fmt.Sprintf("INSERT INTO large (id, batch) WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d) SELECT i, 0 FROM n", largeRows),
+		fmt.Sprintf("INSERT INTO large (id, batch) WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d) SELECT i, 0 FROM n",
+			largeRows),
 		"INSERT INTO slow (id) SELECT id FROM large WHERE id <= 150",
 	} {
 		if _, err := h.db.ExecContext(ctx, statement); err != nil {

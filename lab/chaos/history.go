@@ -246,7 +246,8 @@ func pending(ops []porcupine.Operation, final []int64, from int64) (out []porcup
 
 // String summarizes what was checked.
 func (h *history) String() string {
-	return fmt.Sprintf("%d compare-and-sets on %d rows acknowledged, %d of unknown outcome: linearizable, looked at %d times", h.acked, hotRows, h.unknown, h.cuts)
+	return fmt.Sprintf("%d compare-and-sets on %d rows acknowledged, %d of unknown outcome: linearizable, looked at %d times",
+		h.acked, hotRows, h.unknown, h.cuts)
 }
 
 // readHot reads the hot rows.

@@ -45,7 +45,8 @@ func (st *Stage) Revive(ctx context.Context, node string) error {
 
 // Switchover runs `ha switchover` and returns its output.
 func (st *Stage) Switchover(ctx context.Context, args ...string) (string, error) {
-	return Output(Command(ctx, st.Binary, append([]string{"switchover", "--config", st.ClientConfig(), "--addr", st.Nodes[0].Agent, "--timeout", "1m"}, args...)...))
+	return Output(Command(ctx, st.Binary,
+		append([]string{"switchover", "--config", st.ClientConfig(), "--addr", st.Nodes[0].Agent, "--timeout", "1m"}, args...)...))
 }
 
 // OnPrimary calls f with a connection to the primary as root, and gives it a minute.

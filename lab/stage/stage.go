@@ -165,7 +165,8 @@ func (st *Stage) AwaitAcksBy(ctx context.Context, want int) error {
 	defer primary.Close()
 	_, err = polltest.Until(ctx, math.MaxInt64, func() error {
 		var n int
-		err := primary.QueryRowContext(ctx, "SELECT COUNT(*) FROM performance_schema.user_variables_by_thread WHERE VARIABLE_NAME = ?", mysqlctl.AcksFor).Scan(&n)
+		err := primary.QueryRowContext(ctx,
+			"SELECT COUNT(*) FROM performance_schema.user_variables_by_thread WHERE VARIABLE_NAME = ?", mysqlctl.AcksFor).Scan(&n)
 		if err == nil && n == want {
 			return nil
 		}

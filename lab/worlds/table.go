@@ -92,9 +92,16 @@ var Table = []Setting{
 	{Cnf: "password_require_current=ON", Only: MySQL},
 	{Cnf: "partial_revokes=ON", Only: MySQL},
 	{Cnf: "mandatory_roles=auditor\nactivate_all_roles_on_login=ON", SQL: "CREATE ROLE auditor; GRANT SELECT ON app.* TO auditor", Only: MySQL},
-	{Cnf: "plugin_load_add=validate_password.so\nloose_validate_password_length=0\nloose_validate_password_mixed_case_count=0\nloose_validate_password_number_count=0\nloose_validate_password_special_char_count=0",
-		On: "SET PERSIST validate_password_policy=STRONG; SET PERSIST validate_password_mixed_case_count=2; SET PERSIST validate_password_number_count=2; SET PERSIST validate_password_special_char_count=2; SET PERSIST validate_password_length=24", Only: MySQL},
-	{Cnf: "plugin_load_add=connection_control.so\nloose_connection_control_failed_connections_threshold=1\nloose_connection_control_min_connection_delay=5000", Only: MySQL},
+	{
+		Cnf: "plugin_load_add=validate_password.so\nloose_validate_password_length=0\nloose_validate_password_mixed_case_count=0\nloose_validate_password_number_count=0\nloose_validate_password_special_char_count=0",
+		On: "SET PERSIST validate_password_policy=STRONG; SET PERSIST validate_password_mixed_case_count=2; " +
+			"SET PERSIST validate_password_number_count=2; SET PERSIST validate_password_special_char_count=2; SET PERSIST validate_password_length=24",
+		Only: MySQL,
+	},
+	{
+		Cnf:  "plugin_load_add=connection_control.so\nloose_connection_control_failed_connections_threshold=1\nloose_connection_control_min_connection_delay=5000",
+		Only: MySQL,
+	},
 	{Cnf: "plugin_load_add=adt_null.so", Only: MySQL},
 
 	// Names, tables, engines.
@@ -176,7 +183,11 @@ var Table = []Setting{
 	{Cnf: "plugin_load_add=password_reuse_check", Alone: true, Only: MariaDB},
 	{Cnf: "plugin_load_add=server_audit\nserver_audit_logging=ON", Only: MariaDB},
 	// The plugin is installed late, because it rejects the sandbox's password, which equals the user name.
-	{On: "INSTALL SONAME 'simple_password_check'; SET GLOBAL simple_password_check_digits=2; SET GLOBAL simple_password_check_letters_same_case=2; SET GLOBAL simple_password_check_other_characters=2", Only: MariaDB},
+	{
+		On: "INSTALL SONAME 'simple_password_check'; SET GLOBAL simple_password_check_digits=2; " +
+			"SET GLOBAL simple_password_check_letters_same_case=2; SET GLOBAL simple_password_check_other_characters=2",
+		Only: MariaDB,
+	},
 	{SQL: "CREATE TABLE app.Pages (id INT PRIMARY KEY) ENGINE=Aria; INSERT INTO app.Pages VALUES (1)", Only: MariaDB},
 	{Cnf: "plugin_load_add=file_key_management\nfile_key_management_filename=@DIR@/keys\ninnodb_encrypt_tables=ON\ninnodb_encrypt_log=ON", Only: MariaDB},
 }

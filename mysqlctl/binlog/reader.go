@@ -316,7 +316,14 @@ func (r *binlogReader) uuidTransaction(e event) (transaction, error) {
 	if err != nil {
 		return transaction{}, fmt.Errorf("at %d: %w", e.off, err)
 	}
-	t := transaction{sid: bytes.Clone(g.SID), tag: g.Tag.String(), number: uint64(g.GNO), off: e.off, end: e.off + int64(g.TransactionLength), at: commitTime(g)}
+	t := transaction{
+		sid:    bytes.Clone(g.SID),
+		tag:    g.Tag.String(),
+		number: uint64(g.GNO),
+		off:    e.off,
+		end:    e.off + int64(g.TransactionLength),
+		at:     commitTime(g),
+	}
 	if g.TransactionLength == 0 { // MySQL 5.7 does not log the length
 		t.end, err = r.findEnd(e.end())
 		if err != nil {

@@ -83,7 +83,14 @@ func OpenSynced(name string, synced int64) (l *Writer, cut int64, err error) {
 	if err := r.verifyAll(context.Background(), synced); err != nil {
 		return nil, 0, errors.Join(err, f.Close())
 	}
-	l = &Writer{file: &watchedFile{File: f}, out: bufio.NewWriterSize(nil, windowSize), gtids: r.gtids, at: r.committed, end: r.intactEnd(), checksums: r.checksums}
+	l = &Writer{
+		file:      &watchedFile{File: f},
+		out:       bufio.NewWriterSize(nil, windowSize),
+		gtids:     r.gtids,
+		at:        r.committed,
+		end:       r.intactEnd(),
+		checksums: r.checksums,
+	}
 	if err := l.truncate(); err != nil {
 		return nil, 0, errors.Join(err, f.Close())
 	}

@@ -30,7 +30,8 @@ func (r *Reader) accounts(ctx context.Context) (map[string]string, error) {
 		return r.Rows(ctx, func(v []string) {
 			user, host := v[0], v[1]
 			local := strings.Contains(flavor.LocalHosts, "'"+host+"'")
-			if strings.HasPrefix(user, flavor.ReplicationUserPrefix) || local && strings.HasPrefix(user, "mysql.") || local && slices.Contains(own, user) || host == "" && slices.Contains(r.sql.OwnAccounts, user) {
+			if strings.HasPrefix(user, flavor.ReplicationUserPrefix) || local && strings.HasPrefix(user, "mysql.") ||
+				local && slices.Contains(own, user) || host == "" && slices.Contains(r.sql.OwnAccounts, user) {
 				return
 			}
 			object := kind + " " + flavor.Quote(user) + "@" + flavor.Quote(host)

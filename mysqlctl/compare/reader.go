@@ -142,7 +142,13 @@ func (r *Reader) Describe(ctx context.Context, t Table) (Table, error) {
 	t.Key = nil
 	err := r.Rows(ctx, func(v []string) {
 		octets, _ := strconv.ParseInt(v[4], 10, 64)
-		c := Column{Name: v[0], Type: strings.ToLower(v[1]), Charset: strings.Trim(v[2], "\x00"), Collation: strings.Trim(v[3], "\x00"), Long: octets > longColumn}
+		c := Column{
+			Name:      v[0],
+			Type:      strings.ToLower(v[1]),
+			Charset:   strings.Trim(v[2], "\x00"),
+			Collation: strings.Trim(v[3], "\x00"),
+			Long:      octets > longColumn,
+		}
 		all[c.Name] = c
 		if v[5] == "0" {
 			t.Columns = append(t.Columns, c)
@@ -300,7 +306,8 @@ func (r *Reader) Bound(ctx context.Context, t Table, g Range, n int64) (Bound, e
 		values, order = append(values, c.value()), append(order, flavor.QuoteName(c.Name))
 	}
 	var at Bound
-	err = r.Rows(ctx, func(v []string) { at = v }, fmt.Sprintf("SELECT %s%s%s ORDER BY %s LIMIT %d, 1", strings.Join(values, ", "), t.from(), where, strings.Join(order, ", "), max(n-1, 0)))
+	err = r.Rows(ctx, func(v []string) { at = v },
+		fmt.Sprintf("SELECT %s%s%s ORDER BY %s LIMIT %d, 1", strings.Join(values, ", "), t.from(), where, strings.Join(order, ", "), max(n-1, 0)))
 	if slices.Equal(at, g.To) {
 		at = nil
 	}

@@ -91,7 +91,16 @@ func NewPool(proc *process.Process, socket, user, password string) (*Pool, error
 	db, bare := sql.OpenDB(conn), sql.OpenDB(bareConn)
 	db.SetMaxIdleConns(-1) // Pool keeps idle connections itself, so database/sql must not
 	bare.SetMaxIdleConns(-1)
-	return &Pool{Proc: proc, socket: socket, user: user, password: password, db: db, bare: bare, slots: make(chan struct{}, maxSessions), ids: make(map[uint64]bool)}, nil
+	return &Pool{
+		Proc:     proc,
+		socket:   socket,
+		user:     user,
+		password: password,
+		db:       db,
+		bare:     bare,
+		slots:    make(chan struct{}, maxSessions),
+		ids:      make(map[uint64]bool),
+	}, nil
 }
 
 // Open opens a session, regardless of the pool's limit.

@@ -51,7 +51,8 @@ func ListStored(ctx context.Context, q Querier, query string) ([]Stored, error) 
 
 // Views lists the views. Servers print their queries in the default sql_mode.
 func Views(ctx context.Context, q Querier) ([]Stored, error) {
-	return ListStored(ctx, q, "SELECT 'VIEW', TABLE_SCHEMA, TABLE_NAME, VIEW_DEFINITION, '', 0, '', '' FROM information_schema.VIEWS WHERE TABLE_SCHEMA"+HasData)
+	return ListStored(ctx, q,
+		"SELECT 'VIEW', TABLE_SCHEMA, TABLE_NAME, VIEW_DEFINITION, '', 0, '', '' FROM information_schema.VIEWS WHERE TABLE_SCHEMA"+HasData)
 }
 
 // HasData is a condition on the name of a schema.

@@ -53,7 +53,8 @@ func ReplicaStatusOf(c Row) *ReplicaStatus {
 		Delay:    time.Duration(Number(c["SQL_Delay"])) * time.Second,
 	}
 	for name, value := range c {
-		r.Filtered = r.Filtered || strings.HasPrefix(name, "Replicate_") && name != "Replicate_Ignore_Server_Ids" && name != "Replicate_Ignore_Table" && value != ""
+		r.Filtered = r.Filtered ||
+			strings.HasPrefix(name, "Replicate_") && name != "Replicate_Ignore_Server_Ids" && name != "Replicate_Ignore_Table" && value != ""
 	}
 	// If IGNORE_SERVER_IDS includes the source, the replica acknowledges events that it then discards.
 	// That counts as a filter. Ignoring any other server ID is harmless.

@@ -73,7 +73,8 @@ func open(s *Store, durable Extent) (*Store, error) {
 	l, cut, err := binlog.OpenSynced(name, durable.Size)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("the binary log file after %s is missing (the newest file is never compressed, but this one is): restore the missing file, or run `zstd -d --rm` on the compressed file", name)
+		return nil, fmt.Errorf("the binary log file after %s is missing (the newest file is never compressed, but this one is): "+
+			"restore the missing file, or run `zstd -d --rm` on the compressed file", name)
 	case err != nil:
 		return nil, fmt.Errorf("open %s: %w", name, err)
 	case cut > 0:

@@ -89,7 +89,8 @@ func onlyInReplicaMemory(ctx context.Context, r *compare.Reader, replica, primar
 }
 
 // SelectAll lists the schema, name and type of each MEMORY table.
-const SelectAll = "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND TABLE_TYPE <> 'TEMPORARY' AND TABLE_SCHEMA NOT IN " +
+const SelectAll = "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND TABLE_TYPE <> " +
+	"'TEMPORARY' AND TABLE_SCHEMA NOT IN " +
 	flavor.SystemSchemas + " ORDER BY TABLE_SCHEMA, TABLE_NAME"
 
 func list(ctx context.Context, r *compare.Reader) ([]Table, error) {
@@ -98,7 +99,8 @@ func list(ctx context.Context, r *compare.Reader) ([]Table, error) {
 	err := r.Rows(ctx, func(v []string) {
 		tables = append(tables, Table{Schema: v[0], Name: v[1]})
 		if v[2] != "BASE TABLE" {
-			refused = fmt.Errorf("%w: %s.%s is a MEMORY table of the type %s, which cannot be refilled: convert it to InnoDB", flavor.ErrUnsupported, v[0], v[1], v[2])
+			refused = fmt.Errorf("%w: %s.%s is a MEMORY table of the type %s, which cannot be refilled: convert it to InnoDB",
+				flavor.ErrUnsupported, v[0], v[1], v[2])
 		}
 	}, SelectAll)
 	return tables, errors.Join(err, refused)

@@ -145,7 +145,8 @@ func (s *Replayer) Apply(ctx context.Context, want gtid.Set, stall time.Duration
 			last, moved = st.Executed, time.Now()
 		}
 		if time.Since(moved) > stall {
-			return fmt.Errorf("replay: %w: the replication SQL thread has been idle for %s; not executed: %s", mysqlctl.ErrApplier, stall, want.Beyond(st.Executed))
+			return fmt.Errorf("replay: %w: the replication SQL thread has been idle for %s; not executed: %s",
+				mysqlctl.ErrApplier, stall, want.Beyond(st.Executed))
 		}
 		failed := st.Replica != nil && st.Replica.SQLError.Number != 0
 		if st.Executed.Contains(want) && !failed {

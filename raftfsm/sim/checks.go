@@ -184,7 +184,8 @@ func (w *World) checkHeld(r *Row) {
 	}
 	lack := 0
 	for _, a := range s.Ackers {
-		if m := w.mysqld(a.Node); m.uuid == a.ServerUUID && !m.lostLog() && !m.removedLog() && !s.Outdated(a.Node) && (m.witness != nil || m.numbering == r.t.numbering) && !m.positionHas(r) {
+		if m := w.mysqld(a.Node); m.uuid == a.ServerUUID && !m.lostLog() && !m.removedLog() && !s.Outdated(a.Node) &&
+			(m.witness != nil || m.numbering == r.t.numbering) && !m.positionHas(r) {
 			lack++
 		}
 	}

@@ -31,27 +31,125 @@ type profile struct {
 }
 
 var profiles = []profile{
-	{"general", []int{3, 3, 4}, 3000, 40, map[string]int{"mysqld": 3, "agent": 2, "host": 3, "cut": 4, "lag": 2, "lead": 2, "drop": 1, "trap": 3, "freeze": 2, "step": 3, "slow": 1}},
-	{"members", []int{3, 4, 4}, 2500, 40, map[string]int{"mysqld": 2, "deaf": 3, "drop": 2, "cut": 2, "lag": 2, "lead": 2, "trap": 4, "killP": 2, "away": 4, "leave": 2, "acks": 1, "step": 1, "ghost": 1}},
+	{"general", []int{3, 3, 4}, 3000, 40, map[string]int{
+		"mysqld": 3,
+		"agent":  2,
+		"host":   3,
+		"cut":    4,
+		"lag":    2,
+		"lead":   2,
+		"drop":   1,
+		"trap":   3,
+		"freeze": 2,
+		"step":   3,
+		"slow":   1,
+	}},
+	{"members", []int{3, 4, 4}, 2500, 40, map[string]int{
+		"mysqld": 2,
+		"deaf":   3,
+		"drop":   2,
+		"cut":    2,
+		"lag":    2,
+		"lead":   2,
+		"trap":   4,
+		"killP":  2,
+		"away":   4,
+		"leave":  2,
+		"acks":   1,
+		"step":   1,
+		"ghost":  1,
+	}},
 	{"double", []int{3, 4}, 900, 30, map[string]int{"double": 6, "sleeper": 1, "lag": 2, "lead": 2, "agent": 1, "step": 2, "trap": 1, "narrow": 2}},
 	{"agents", []int{3, 4}, 2500, 40, map[string]int{"agent": 5, "stale": 1, "freeze": 3, "cut": 2, "lead": 1, "mysqld": 2, "host": 1, "step": 2, "deaf": 2}},
-	{"operator", []int{3, 4}, 1500, 40, map[string]int{"switchover": 5, "failover": 1, "maintain": 2, "leave": 1, "policy": 1, "lead": 1, "mysqld": 1, "cut": 1, "step": 3, "trap": 2}},
+	{"operator", []int{3, 4}, 1500, 40, map[string]int{
+		"switchover": 5,
+		"failover":   1,
+		"maintain":   2,
+		"leave":      1,
+		"policy":     1,
+		"lead":       1,
+		"mysqld":     1,
+		"cut":        1,
+		"step":       3,
+		"trap":       2,
+	}},
 	{"return", []int{3, 4, 4}, 2500, 40, map[string]int{"tail": 6, "back": 4, "reinit": 1, "switchover": 2, "lead": 1, "agent": 1, "lag": 1, "step": 1}},
 	{"frozen", []int{3, 4}, 2500, 30, map[string]int{"freeze": 6, "lag": 1, "cut": 1, "lead": 1, "trap": 2, "narrow": 1, "switchover": 1}},
 	{"slow", []int{3, 3, 4}, 2000, 25, map[string]int{"slow": 5, "narrow": 4, "lag": 2, "switchover": 3, "mysqld": 2, "host": 1, "lead": 1}},
 	{"witness", []int{2, 2, 3}, 3000, 40, map[string]int{"mysqld": 2, "host": 3, "agent": 2, "cut": 3, "lead": 1, "freeze": 1, "step": 1, "switchover": 1}},
 	{"quiet", []int{2, 3, 4}, 0, 40, nil},
 	{"loss", []int{3, 4}, 3000, 40, map[string]int{"allow": 3, "tail": 3, "away": 2, "host": 1, "switchover": 1}},
-	{"copies", []int{3, 4, 4}, 2500, 40, map[string]int{"rebuild": 8, "applierError": 2, "tail": 2, "allow": 2, "switchover": 1, "mysqld": 1, "agent": 1, "lead": 1, "step": 1, "reinit": 1, "freeze": 1}},
+	{"copies", []int{3, 4, 4}, 2500, 40, map[string]int{
+		"rebuild":      8,
+		"applierError": 2,
+		"tail":         2,
+		"allow":        2,
+		"switchover":   1,
+		"mysqld":       1,
+		"agent":        1,
+		"lead":         1,
+		"step":         1,
+		"reinit":       1,
+		"freeze":       1,
+	}},
 	{"astray", []int{3}, 15000, 40, map[string]int{"astray": 6, "allow": 1, "tail": 1, "lead": 1}},
 	{"late", []int{3, 4}, 3000, 40, map[string]int{"again": 8, "sleeper": 2, "away": 4, "lead": 2, "trap": 2, "killP": 1, "drop": 1, "agent": 1}},
 	{"unlogged", []int{3, 4}, 2500, 30, map[string]int{"unlogged": 2, "away": 6, "killP": 2, "mysqld": 1, "lag": 1, "lead": 1}},
 	{"relay", []int{3, 4}, 15000, 40, map[string]int{"relay": 6, "allow": 1, "lead": 1}},
 	{"own", []int{2, 3, 3, 4}, 2500, 40, map[string]int{"own": 8, "mysqld": 2, "host": 1, "agent": 1, "lead": 1, "step": 1, "switchover": 2, "tail": 1}},
 	{"stopped", []int{3, 3, 4}, 4000, 25, map[string]int{"shutdown": 8, "exit": 4, "lead": 1, "step": 1, "switchover": 1, "mysqld": 1}},
-	{"log", []int{2, 2, 2, 3}, 2500, 25, map[string]int{"alone": 6, "unserved": 2, "removed": 2, "refilled": 2, "damaged": 2, "stalled": 1, "overtaken": 3, "purged": 3, "lag": 3, "host": 2, "mysqld": 2, "agent": 2, "witnessDown": 4, "lead": 1, "step": 1, "switchover": 2, "tail": 2, "cut": 1, "freeze": 1}},
-	{"acks", []int{2, 3, 3, 4}, 2500, 25, map[string]int{"unapplied": 6, "handover": 4, "dismissed": 2, "throttle": 2, "away": 1, "unmounted": 2, "removed": 2, "damaged": 2, "stalled": 3, "host": 4, "agent": 4, "double": 2, "mysqld": 2, "freeze": 2, "lag": 2, "lead": 1, "step": 2, "switchover": 1, "tail": 2}},
-	{"breaks", []int{2, 3, 3, 4}, 3000, 40, map[string]int{"bypass": 8, "rebuild": 1, "lead": 1, "lag": 1, "mysqld": 1, "agent": 1, "step": 1, "switchover": 1}},
+	{"log", []int{2, 2, 2, 3}, 2500, 25, map[string]int{
+		"alone":       6,
+		"unserved":    2,
+		"removed":     2,
+		"refilled":    2,
+		"damaged":     2,
+		"stalled":     1,
+		"overtaken":   3,
+		"purged":      3,
+		"lag":         3,
+		"host":        2,
+		"mysqld":      2,
+		"agent":       2,
+		"witnessDown": 4,
+		"lead":        1,
+		"step":        1,
+		"switchover":  2,
+		"tail":        2,
+		"cut":         1,
+		"freeze":      1,
+	}},
+	{"acks", []int{2, 3, 3, 4}, 2500, 25, map[string]int{
+		"unapplied":  6,
+		"handover":   4,
+		"dismissed":  2,
+		"throttle":   2,
+		"away":       1,
+		"unmounted":  2,
+		"removed":    2,
+		"damaged":    2,
+		"stalled":    3,
+		"host":       4,
+		"agent":      4,
+		"double":     2,
+		"mysqld":     2,
+		"freeze":     2,
+		"lag":        2,
+		"lead":       1,
+		"step":       2,
+		"switchover": 1,
+		"tail":       2,
+	}},
+	{"breaks", []int{2, 3, 3, 4}, 3000, 40, map[string]int{
+		"bypass":     8,
+		"rebuild":    1,
+		"lead":       1,
+		"lag":        1,
+		"mysqld":     1,
+		"agent":      1,
+		"step":       1,
+		"switchover": 1,
+	}},
 	{"kills", []int{3, 4, 4}, 2500, 40, map[string]int{"blocked": 8, "maintain": 1, "lead": 1, "lag": 1, "step": 1}},
 	{"steady", []int{2, 3, 4}, 5000, 40, map[string]int{"handover": 1, "throttle": 1}},
 	{memoryProfile, []int{3}, 3000, 60, map[string]int{memoryProfile: 1}}, // must be last: no seed chooses it
@@ -209,7 +307,8 @@ func (g *generator) step() string {
 		"sent:seal", "sent:promote", "sent:follow", "sent:barrier", "sent:set_acks", "sent:prepare",
 		"token:seal", "token:promote", "token:barrier", "token:follow", "token:set_acks", "token:exclude", "token:lock_out", "token:start", "token:prepare",
 		"done:seal", "done:promote", "done:barrier", "done:follow", "done:set_acks", "done:prepare",
-		"answer:seal", "answer:promote", "answer:barrier", "answer:prepare", "answer:exclude", "answer:lock_out", "ok", "ack", "commit:rebuild", "commit:request")
+		"answer:seal", "answer:promote",
+		"answer:barrier", "answer:prepare", "answer:exclude", "answer:lock_out", "ok", "ack", "commit:rebuild", "commit:request")
 }
 
 // hit returns a random instantaneous fault for a node.
@@ -220,8 +319,11 @@ func (g *generator) hit(who string) string {
 
 // episodeOrder fixes the iteration order, so that a seed always chooses the same episodes.
 var episodeOrder = []string{"mysqld", "killP", "agent", "host", "cut", "lag", "slow", "lead", "drop", "trap", "again", "freeze", "step",
-	"double", "narrow", "deaf", "away", "leave", "acks", "switchover", "failover", "policy", "tail", "back", "allow", "ghost", "reinit", "sleeper", "stale", "rebuild", "astray", "applierError", "relay", memoryProfile, "unlogged", "own", "shutdown", "exit", "maintain", "alone", "witnessDown", "purged", "overtaken", "unapplied", "unmounted", "damaged", "stalled",
-	"unserved", "dismissed", "handover", "throttle", "bypass", "blocked", "restarted", "backlog", "chained", "standing", "recopied", "interrupted", "removed", "refilled"}
+	"double", "narrow", "deaf", "away", "leave", "acks", "switchover", "failover", "policy", "tail", "back", "allow", "ghost", "reinit", "sleeper",
+	"stale", "rebuild", "astray", "applierError", "relay", memoryProfile, "unlogged", "own",
+	"shutdown", "exit", "maintain", "alone", "witnessDown", "purged", "overtaken", "unapplied", "unmounted", "damaged", "stalled",
+	"unserved", "dismissed", "handover",
+	"throttle", "bypass", "blocked", "restarted", "backlog", "chained", "standing", "recopied", "interrupted", "removed", "refilled"}
 
 var episodes = map[string]func(g *generator){
 	memoryProfile: (*generator).memory,
@@ -404,7 +506,8 @@ var episodes = map[string]func(g *generator){
 			g.at(g.t+g.span(0, 5000), "lag %s", o)
 			g.at(g.t+g.span(5000, 9000), "catchup %s", o)
 		}
-		g.on(g.t+2000, g.of("commit:intent", "commit:acks", "done:lock_out"), 1, g.span(0, 300), "%s", g.of("kill mysqld P", "kill host P", "drop "+string(who), "lead "+string(g.node())))
+		g.on(g.t+2000, g.of("commit:intent", "commit:acks", "done:lock_out"),
+			1, g.span(0, 300), "%s", g.of("kill mysqld P", "kill host P", "drop "+string(who), "lead "+string(g.node())))
 		if g.chance(50) {
 			g.at(g.t+g.span(5500, 9000), "kill %s P", g.of("mysqld", "host"))
 		}
@@ -489,7 +592,8 @@ var episodes = map[string]func(g *generator){
 	"switchover": func(g *generator) {
 		g.at(g.t, "switchover %s", g.of(g.replica(), string(g.node())))
 		if g.chance(50) {
-			g.on(g.t, g.of("commit:request", "commit:revoke", "commit:promote", "done:seal", "token:seal", "done:promote", "sent:follow", "commit:resume"), 1, g.span(0, 30),
+			g.on(g.t, g.of("commit:request", "commit:revoke", "commit:promote", "done:seal", "token:seal", "done:promote", "sent:follow", "commit:resume"),
+				1, g.span(0, 30),
 				"%s", g.hit(g.of("it", "P", "L", "F", g.replica())))
 			end := g.t + g.span(1000, 9000)
 			for _, id := range g.s.Nodes {
@@ -541,7 +645,8 @@ var episodes = map[string]func(g *generator){
 	"back": func(g *generator) { // a crashed primary returns in each phase
 		g.burst(g.t-4, 3)
 		g.at(g.t, "kill %s P", g.of("host", "mysqld"))
-		g.on(g.t, g.of("commit:revoke", "sent:seal", "done:seal", "commit:promote", "done:promote", "commit:settle", "sent:start", "token:start"), 1, g.span(0, 500),
+		g.on(g.t, g.of("commit:revoke", "sent:seal", "done:seal", "commit:promote", "done:promote", "commit:settle", "sent:start", "token:start"),
+			1, g.span(0, 500),
 			"%s", g.of("start F", "start P", "kill mysqld P", "start F"))
 		g.at(g.t+6000, "start F")
 		g.at(g.t+6000, "start P")
@@ -647,7 +752,9 @@ var episodes = map[string]func(g *generator){
 			g.on(g.t, "commit:rebuild", 1, g.span(0, 3000), "cancel it")
 		}
 		if g.chance(60) {
-			g.on(g.t, g.of("commit:rebuild_wish", "commit:rebuild", "token:rebuild", "sent:swap", "token:swap", "done:swap", "commit:rebuild_end", "commit:rebuild_cancel", "commit:intent"),
+			g.on(g.t,
+				g.of("commit:rebuild_wish", "commit:rebuild", "token:rebuild",
+					"sent:swap", "token:swap", "done:swap", "commit:rebuild_end", "commit:rebuild_cancel", "commit:intent"),
 				1, g.span(0, 1500), "%s", g.hit(g.of("it", "P", "L", who, g.replica())))
 			end := g.t + g.span(1500, 9000)
 			for _, id := range g.s.Nodes {

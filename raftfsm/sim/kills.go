@@ -92,7 +92,8 @@ func (w *World) hearsLeader(id raftfsm.NodeID) bool {
 // checkNeeded checks that a replica is killed for a seal only if it is in the epoch's ack set.
 func (w *World) checkNeeded(a *Agent, o raftfsm.Order) {
 	s := &w.machine.State
-	if _, acker := s.Acker(a.id); !acker && a.md.up && a.role != rolePrimary && s.Phase == raftfsm.PhaseRevoke && s.Epoch == o.Token.Epoch && o.Token.Index >= s.PhaseIndex {
+	if _, acker := s.Acker(a.id); !acker && a.md.up && a.role != rolePrimary && s.Phase == raftfsm.PhaseRevoke &&
+		s.Epoch == o.Token.Epoch && o.Token.Index >= s.PhaseIndex {
 		w.violate("kill: %s is killed for a seal that no failover needs", a.id)
 	}
 }

@@ -2,7 +2,16 @@ package sim
 
 // mariadbProfiles are drawn for some of MariaDB's seeds, and in place of the profiles for features that only MySQL has.
 var mariadbProfiles = []profile{
-	{"restarts", []int{2, 3, 3, 4}, 3000, 30, map[string]int{"restarted": 6, "unapplied": 2, "interrupted": 1, "slow": 2, "mysqld": 2, "host": 1, "lead": 1, "step": 1}},
+	{"restarts", []int{2, 3, 3, 4}, 3000, 30, map[string]int{
+		"restarted":   6,
+		"unapplied":   2,
+		"interrupted": 1,
+		"slow":        2,
+		"mysqld":      2,
+		"host":        1,
+		"lead":        1,
+		"step":        1,
+	}},
 	{"backlog", []int{3, 3, 4}, 3000, 30, map[string]int{"backlog": 5, "standing": 3, "chained": 3, "lead": 1, "step": 1, "own": 1}},
 	{"identity", []int{2, 3, 3, 4}, 6000, 40, map[string]int{"tail": 4, "recopied": 4, "interrupted": 3, "switchover": 2, "lead": 1}},
 }

@@ -12,7 +12,8 @@ import (
 func (w *World) stopMysqld(id raftfsm.NodeID) {
 	a, m := w.agents[id], w.mysqld(id)
 	if m == nil || !m.usable() || !a.up || w.agentOf(id).frozen ||
-		a.role == rolePrimary && (!w.majority(id) || a.leaseHeld() != a.epoch || w.machine.State.Epoch != a.epoch || w.machine.State.Phase == raftfsm.PhaseRevoke) {
+		a.role == rolePrimary &&
+			(!w.majority(id) || a.leaseHeld() != a.epoch || w.machine.State.Epoch != a.epoch || w.machine.State.Phase == raftfsm.PhaseRevoke) {
 		return
 	}
 	w.actualLossOnly = true // unacknowledged commits can be lost until the agents have reported them

@@ -160,8 +160,20 @@ func (c *coordinator) gone(w *World) bool {
 
 // New returns an empty world. Scripts use seed 0, with which nothing is random.
 func New(seed uint64) *World {
-	w := &World{agents: map[raftfsm.NodeID]*Agent{}, cut: map[[2]raftfsm.NodeID]bool{}, names: map[string]string{}, mutants: map[string]bool{}, stores: map[raftfsm.NodeID]*store{},
-		flavor: MySQL, lastWritten: map[string]*Txn{}, seed: seed, level: raftfsm.LevelCurrent, processes: map[string]*process{}, big: seed%4 == 2, older: seed%16 == 5}
+	w := &World{
+		agents:      map[raftfsm.NodeID]*Agent{},
+		cut:         map[[2]raftfsm.NodeID]bool{},
+		names:       map[string]string{},
+		mutants:     map[string]bool{},
+		stores:      map[raftfsm.NodeID]*store{},
+		flavor:      MySQL,
+		lastWritten: map[string]*Txn{},
+		seed:        seed,
+		level:       raftfsm.LevelCurrent,
+		processes:   map[string]*process{},
+		big:         seed%4 == 2,
+		older:       seed%16 == 5,
+	}
 	w.current = w.process("world")
 	w.rng = w.current.rng
 	return w

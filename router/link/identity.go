@@ -109,7 +109,8 @@ func (t *topology) obstacle() (o Obstacle) {
 	for _, addr := range slices.Sorted(maps.Keys(t.contacts)) {
 		switch c := t.contacts[addr]; {
 		case c.lockedOut && len(t.views) == 0:
-			return Obstacle{"the credential is not valid", "the credential is not valid for the agent at " + addr + ": " + credentialHint + ", and restart the router"}
+			return Obstacle{"the credential is not valid",
+				"the credential is not valid for the agent at " + addr + ": " + credentialHint + ", and restart the router"}
 		case c.foreign != nil && o.Summary == "":
 			o = Obstacle{"another cluster answers", t.whyForeign(addr)}
 		}

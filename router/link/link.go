@@ -97,7 +97,13 @@ func New(cfg Config) (*Link, error) {
 		return nil, err
 	}
 	file := newStateFile(cfg.StateFile, cfg.Agents, cfg.Log)
-	return &Link{cfg: cfg, events: make(chan event), file: file, topology: newTopology(file.load(), cfg.ServerTLS, cfg.Agents...), agents: map[string]*agent{}}, nil
+	return &Link{
+		cfg:      cfg,
+		events:   make(chan event),
+		file:     file,
+		topology: newTopology(file.load(), cfg.ServerTLS, cfg.Agents...),
+		agents:   map[string]*agent{},
+	}, nil
 }
 
 // Agents returns how many members' agents are reached now.
@@ -314,9 +320,18 @@ func (l *Link) report(status *api.RouterStatus) time.Duration {
 
 func (l *Link) status(p Proxy) *api.RouterStatus {
 	stats := p.Stats()
-	st := &api.RouterStatus{Name: l.cfg.Name, Version: l.cfg.Version, Listen: l.cfg.Listen, Epoch: l.routes.Epoch, Why: l.routes.Why,
-		Replicas: names(l.routes.Replicas), Sessions: stats.Sessions[proxy.Write], ReadSessions: stats.Sessions[proxy.Read], WithoutPassword: stats.WithoutPassword,
-		LockHolders: stats.LockHolders[:min(len(stats.LockHolders), maxLockHolders)]}
+	st := &api.RouterStatus{
+		Name:            l.cfg.Name,
+		Version:         l.cfg.Version,
+		Listen:          l.cfg.Listen,
+		Epoch:           l.routes.Epoch,
+		Why:             l.routes.Why,
+		Replicas:        names(l.routes.Replicas),
+		Sessions:        stats.Sessions[proxy.Write],
+		ReadSessions:    stats.Sessions[proxy.Read],
+		WithoutPassword: stats.WithoutPassword,
+		LockHolders:     stats.LockHolders[:min(len(stats.LockHolders), maxLockHolders)],
+	}
 	if l.routes.Primary != nil {
 		st.Primary = l.routes.Primary.Name
 	}

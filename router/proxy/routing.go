@@ -72,7 +72,12 @@ type routing struct {
 
 func (r *routing) init(readFallback bool) {
 	r.readFallback = readFallback
-	r.current.Store(&view{Routes: Routes{Why: "the router has not reached an agent yet"}, tenure: new(tenure), catalog: new(state.Catalog), outdated: make(chan struct{})})
+	r.current.Store(&view{
+		Routes:   Routes{Why: "the router has not reached an agent yet"},
+		tenure:   new(tenure),
+		catalog:  new(state.Catalog),
+		outdated: make(chan struct{}),
+	})
 }
 
 func (r *routing) view() *view { return r.current.Load() }

@@ -26,7 +26,8 @@ func (s *scanner) expressions(previous sqllex.Token) {
 			place.symbol(t.Text[0])
 			continue
 		}
-		qualified := previous.Is(".") && n.parts > 0 && (!place.expected || previous.Start == n.last.End) && (n.last.Kind == sqllex.Quoted || !isNumber(n.last.Text))
+		qualified := previous.Is(".") && n.parts > 0 && (!place.expected || previous.Start == n.last.End) &&
+			(n.last.Kind == sqllex.Quoted || !isNumber(n.last.Text))
 		if qualified {
 			s.flagIf(n.table && isCounterTable(n.last, t), ReadsCounters)
 			n.extend(t)

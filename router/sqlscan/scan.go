@@ -84,7 +84,8 @@ func (s *scanner) endsInComment(verb sqllex.Token) bool {
 func (s *scanner) finish() {
 	s.flagIf(s.SawConditional, Conditional|Versioned)
 	s.flagIf(s.Unsure, Opaque)
-	s.flagIf((s.dynamic || s.Has(UserVariables) && s.Kind != Write) && len(s.Locks) == 0 && bytes.Contains(bytes.ToUpper(s.sql), []byte("GET_LOCK")), QuotesLock)
+	s.flagIf((s.dynamic || s.Has(UserVariables) && s.Kind != Write) && len(s.Locks) == 0 && bytes.Contains(bytes.ToUpper(s.sql), []byte("GET_LOCK")),
+		QuotesLock)
 	if !s.mode.Sequences && s.Has(SetsLastValue|ReadsLastValue) { // stored functions often have these names
 		s.Flags = s.Flags&^(SetsLastValue|ReadsLastValue) | Calls
 	}

@@ -384,10 +384,17 @@ func (l *Log) Fill(r *raftfsm.Report) {
 		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeWitnessFailed, Text: "the witness log cannot be written: " + s.broken})
 	}
 	if s.encrypted {
-		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeWitnessFailed, Text: "the witness does not acknowledge: " + ErrEncrypted.Error() + ". Remove `acknowledge = true` from its configuration"})
+		r.Problems = append(r.Problems, raftfsm.Problem{
+			Code: coded.CodeWitnessFailed,
+			Text: "the witness does not acknowledge: " + ErrEncrypted.Error() + ". Remove `acknowledge = true` from its configuration",
+		})
 	}
 	if l.full() {
-		r.Problems = append(r.Problems, raftfsm.Problem{Code: coded.CodeWitnessFull, Text: fmt.Sprintf("the witness log has grown to %d MB, over the keep_log limit of %d MB: a host that still needs it is down or behind", s.size>>20, l.cfg.Limit>>20)})
+		r.Problems = append(r.Problems, raftfsm.Problem{
+			Code: coded.CodeWitnessFull,
+			Text: fmt.Sprintf("the witness log has grown to %d MB, over the keep_log limit of %d MB: a host that still needs it is down or behind",
+				s.size>>20, l.cfg.Limit>>20),
+		})
 	}
 	if l.to == nil {
 		return

@@ -156,7 +156,14 @@ func (l *Log) requestDump(s session, to *target) (stream *binlog.Stream, uuid st
 		return nil, "", ErrEncrypted
 	}
 	byDomain := !s.flavor.Has(flavor.SendsAnySet)
-	sub := binlog.Subscription{ServerID: l.cfg.ServerID(), Acks: to.ack, ByDomain: byDomain, AllowUnlogged: true, Heartbeat: heartbeat, ReadTimeout: readTimeout}
+	sub := binlog.Subscription{
+		ServerID:      l.cfg.ServerID(),
+		Acks:          to.ack,
+		ByDomain:      byDomain,
+		AllowUnlogged: true,
+		Heartbeat:     heartbeat,
+		ReadTimeout:   readTimeout,
+	}
 	held := l.cfg.Held()
 	if byDomain {
 		// MariaDB ends any other connection with the same server_id. It waits for one acknowledgement only, so it does not

@@ -256,7 +256,8 @@ func (r *reader) dump(has gtid.Set) error {
 	has = has.Union(r.l.omit)
 	r.l.mu.Unlock()
 	if lacks := purged.Minus(has); !lacks.IsEmpty() { // the replica would not notice the gap
-		return mysql.NewError(mysql.ER_MASTER_FATAL_ERROR_READING_BINLOG, "the log of the witness no longer has transactions "+lacks.String()+", which the replica lacks")
+		return mysql.NewError(mysql.ER_MASTER_FATAL_ERROR_READING_BINLOG,
+			"the log of the witness no longer has transactions "+lacks.String()+", which the replica lacks")
 	}
 	d := &dump{reader: r, has: has, checksums: true}
 	for r.ctx.Err() == nil {

@@ -34,7 +34,8 @@ const (
 // FromEnvironment reads the variables of the official MySQL and MariaDB images, and reports the unsupported ones.
 func FromEnvironment(log *slog.Logger) (f mysqlctl.FirstStart, err error) {
 	if names := present(refused...); len(names) > 0 {
-		return f, coded.Usage("%s is not supported", names[0]).WithHint("Remove it. Passwords come from MYSQL_ROOT_PASSWORD and MYSQL_PASSWORD, or their _FILE forms.")
+		return f, coded.Usage("%s is not supported", names[0]).
+			WithHint("Remove it. Passwords come from MYSQL_ROOT_PASSWORD and MYSQL_PASSWORD, or their _FILE forms.")
 	}
 	for _, name := range present(ignored...) {
 		log.Warn("this variable of the official image is not supported and has no effect", "variable", name)

@@ -136,7 +136,10 @@ func (svc *Service) Problems() []raftfsm.Problem {
 	var out []raftfsm.Problem
 	for _, p := range g.Peers() {
 		if p.Alive && l.Excludes(p.ID) && time.Since(p.Since) > lostBackAfter {
-			out = append(out, raftfsm.Problem{Code: coded.CodeLostBack, Text: p.Name + " was declared lost, but its old agent is running: together with other lost hosts it could elect a second primary"})
+			out = append(out, raftfsm.Problem{
+				Code: coded.CodeLostBack,
+				Text: p.Name + " was declared lost, but its old agent is running: together with other lost hosts it could elect a second primary",
+			})
 		}
 	}
 	return out

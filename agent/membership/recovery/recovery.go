@@ -135,7 +135,13 @@ func recovering(by string) *coded.Error {
 
 // survivor answers an agent that is searching for the surviving members.
 func (svc *Service) survivor(ctx context.Context, ask api.AskSurvivor) (api.Survivor, error) {
-	s := api.Survivor{Node: svc.ID, Name: svc.Config.Name, Cluster: svc.Cluster.ClusterID(), Leader: svc.coordinating(ctx), Generation: svc.conn.Raft.Generation()}
+	s := api.Survivor{
+		Node:       svc.ID,
+		Name:       svc.Config.Name,
+		Cluster:    svc.Cluster.ClusterID(),
+		Leader:     svc.coordinating(ctx),
+		Generation: svc.conn.Raft.Generation(),
+	}
 	if ask.Generation != nil {
 		if err := svc.conn.Raft.Learn(*ask.Generation); err != nil {
 			return s, coded.Failed("%s cannot record the recovery: %w", svc.Config.Name, err)

@@ -85,7 +85,8 @@ type survivorReply struct {
 func (r *survey) ask(ctx context.Context, members []raftfsm.Member, req api.AskSurvivor) []survivorReply {
 	return rpc.FanOut(members, func(m raftfsm.Member) (reply survivorReply) {
 		if m.ID != r.svc.ID {
-			reply.Survivor, reply.err = rpc.CallWithin[api.Survivor](ctx, probeTimeout+gossipGrace+rpc.StatusTimeout, r.svc.HTTP, m.Address, api.PathSurvivor, req)
+			reply.Survivor, reply.err = rpc.CallWithin[api.Survivor](ctx,
+				probeTimeout+gossipGrace+rpc.StatusTimeout, r.svc.HTTP, m.Address, api.PathSurvivor, req)
 		}
 		return reply
 	})
@@ -338,13 +339,22 @@ func (r *survey) checkLossAccepted(accepted bool) *coded.Error {
 	if accepted || !r.unproven() {
 		return nil
 	}
-	return coded.Refused(coded.CodeCannotClose, "%s may have confirmed writes while %s was down or out of contact; nothing was changed", names(r.lost), r.svc.Config.Name).
+	return coded.Refused(coded.CodeCannotClose,
+		"%s may have confirmed writes while %s was down or out of contact; nothing was changed", names(r.lost), r.svc.Config.Name).
 		WithHint("start the lost hosts if you can; otherwise accept the loss of any such writes with `ha recover --allow-data-loss`")
 }
 
 func (r *survey) document() api.Recovery {
 	s, last := &r.state, r.lastEpoch()
-	doc := api.Recovery{Cluster: s.Cluster, Node: r.svc.Config.Name, Epoch: last.epoch, Closes: r.canClose() && !r.unproven(), Unproven: r.unproven(), Survivors: []string{}, Lost: []api.LostHost{}}
+	doc := api.Recovery{
+		Cluster:   s.Cluster,
+		Node:      r.svc.Config.Name,
+		Epoch:     last.epoch,
+		Closes:    r.canClose() && !r.unproven(),
+		Unproven:  r.unproven(),
+		Survivors: []string{},
+		Lost:      []api.LostHost{},
+	}
 	if last.primary != "" {
 		doc.Primary = s.Name(last.primary)
 	}
@@ -397,13 +407,19 @@ func (r *survey) plan(doc *api.Recovery) []string {
 	case doc.Primary == "":
 		return plan
 	case doc.Unproven:
-		return append(plan, fmt.Sprintf("the lost hosts may have confirmed writes without the survivors, so the recovery needs --allow-data-loss: epoch %d is marked as lossy, and the best survivor becomes the primary", doc.Epoch))
+		return append(plan,
+			fmt.Sprintf("the lost hosts may have confirmed writes without the survivors, so the recovery needs --allow-data-loss: "+
+				"epoch %d is marked as lossy, and the best survivor becomes the primary", doc.Epoch))
 	case r.state.Policy.Paused:
 		return append(plan, "automatic failover is paused: no server accepts writes until you run `ha resume` or `ha failover`")
 	case r.isUp(r.lastEpoch().primary):
-		return append(plan, fmt.Sprintf("%s, the primary of epoch %d, is reachable: either that server or one of its replicas will accept writes again", doc.Primary, doc.Epoch))
+		return append(plan,
+			fmt.Sprintf("%s, the primary of epoch %d, is reachable: either that server or one of its replicas will accept writes again",
+				doc.Primary, doc.Epoch))
 	}
-	return append(plan, fmt.Sprintf("no server accepts writes yet: acknowledged rows of epoch %d may exist only on lost hosts; `ha failover --allow-data-loss` continues without those rows", doc.Epoch))
+	return append(plan,
+		fmt.Sprintf("no server accepts writes yet: acknowledged rows of epoch %d may exist only on lost hosts; "+
+			"`ha failover --allow-data-loss` continues without those rows", doc.Epoch))
 }
 
 // loss describes the data that the recovery may lose. It cannot know what the lost hosts committed after contact was lost.
@@ -415,7 +431,8 @@ func (r *survey) loss(doc *api.Recovery) []string {
 	if doc.LastMajority != nil {
 		since = "at " + doc.LastMajority.Format(time.DateTime) + " UTC"
 	}
-	loss := []string{fmt.Sprintf("if the lost hosts kept running, every transaction that they committed after %s last had contact with a majority %s", r.svc.Config.Name, since)}
+	loss := []string{fmt.Sprintf("if the lost hosts kept running, every transaction that they committed after %s last had contact with a majority %s",
+		r.svc.Config.Name, since)}
 	if later := r.laterEpoch(); later != nil {
 		loss = append(loss, fmt.Sprintf("the lost hosts did keep running: they began epoch %d, of which %s has no record", later.epoch, r.svc.Config.Name))
 	}
@@ -424,7 +441,9 @@ func (r *survey) loss(doc *api.Recovery) []string {
 	}
 	for _, l := range doc.Lost {
 		if n := l.Missing.Count(); n > 0 {
-			loss = append(loss, fmt.Sprintf("at least %s that %s had and no other host has: %s", status.Plural(int(min(n, 1<<31)), "transaction", "transactions"), l.Name, l.Missing))
+			loss = append(loss,
+				fmt.Sprintf("at least %s that %s had and no other host has: %s",
+					status.Plural(int(min(n, 1<<31)), "transaction", "transactions"), l.Name, l.Missing))
 		}
 	}
 	return loss

@@ -228,7 +228,8 @@ func (s *Server) refuse(r *http.Request) (code int, why string) {
 		_, given, _ = r.BasicAuth()
 	}
 	if subtle.ConstantTimeCompare([]byte(given), []byte(s.cfg.Token())) != 1 {
-		return http.StatusUnauthorized, "send the token from `ha config show http.token` or http.token_file as a bearer token, or as the password in basic authentication (with any user name)"
+		return http.StatusUnauthorized, "send the token from `ha config show http.token` or http.token_file as a bearer token, " +
+			"or as the password in basic authentication (with any user name)"
 	}
 	return 0, ""
 }

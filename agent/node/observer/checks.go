@@ -147,9 +147,13 @@ func (o *Observer) controlProblems(refusal error) (problems []raftfsm.Problem) {
 	switch {
 	case conn.AccountRefused(refusal):
 		problems = append(problems, raftfsm.Problem{Code: coded.CodeAgentRefused, Text: fmt.Sprintf(
-			"mysqld refuses the agent's account, which was dropped, locked or changed (%v); run the SQL in %s to restore the account", refusal, filepath.Join(o.cfg.DataDir, repairFile))})
+			"mysqld refuses the agent's account, which was dropped, locked or changed (%v); run the SQL in %s to restore the account",
+			refusal, filepath.Join(o.cfg.DataDir, repairFile))})
 	case refusal != nil:
-		problems = append(problems, raftfsm.Problem{Code: coded.CodeAgentRefused, Text: "mysqld is running but refuses the agent's connections: " + refusal.Error()})
+		problems = append(problems, raftfsm.Problem{
+			Code: coded.CodeAgentRefused,
+			Text: "mysqld is running but refuses the agent's connections: " + refusal.Error(),
+		})
 	}
 	if o.fence.Unfinished() && refusal == nil {
 		problems = append(problems, raftfsm.Problem{Code: coded.CodeStatementStuck,

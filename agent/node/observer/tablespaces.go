@@ -40,5 +40,8 @@ func (c *tablespaceCheck) problems(ctx context.Context, monitor mysqld.Monitor, 
 	if !c.confirmed {
 		return nil
 	}
-	return []raftfsm.Problem{{Code: coded.CodeTablespace, Text: "mysqld cannot open " + c.last + ": a file is missing or damaged, or the keyring lacks its key"}}
+	return []raftfsm.Problem{{
+		Code: coded.CodeTablespace,
+		Text: "mysqld cannot open " + c.last + ": a file is missing or damaged, or the keyring lacks its key",
+	}}
 }

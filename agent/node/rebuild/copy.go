@@ -202,5 +202,7 @@ func (rb *Rebuilder) endAbandonedClone(ctx context.Context, err error) error {
 	if !errors.Is(err, mysqlctl.ErrAbandoned) {
 		return err
 	}
-	return errors.Join(err, rb.sup.KillFor(context.WithoutCancel(ctx), supervisor.KillReplaced, fmt.Errorf("a cancelled CLONE statement is still running and would block the next CLONE: %w", err)))
+	return errors.Join(err,
+		rb.sup.KillFor(context.WithoutCancel(ctx),
+			supervisor.KillReplaced, fmt.Errorf("a cancelled CLONE statement is still running and would block the next CLONE: %w", err)))
 }

@@ -177,7 +177,8 @@ func (rb *Rebuilder) clearEarlierOldData() error {
 		_, err := rb.md.Files.DropLogs(rb.place.Old(), nil)
 		return err
 	}
-	rb.log.Warn("keeping the data that the previous rebuild replaced, because they may hold rows that exist nowhere else", "position", old.Position, "known", old.Known)
+	rb.log.Warn("keeping the data that the previous rebuild replaced, because they may hold rows that exist nowhere else",
+		"position", old.Position, "known", old.Known)
 	return rb.place.KeepOld()
 }
 

@@ -63,12 +63,18 @@ func (s *Supervisor) Problems(receiving func() bool) (out []raftfsm.Problem) {
 	defer s.stopped.mu.Unlock()
 	s.stopped.asReplica = s.stopped.asReplica && (s.stopped.inProgress || !receives)
 	if ago := s.clock.Boottime() - s.stopped.at; !isKept && s.stopped.by != "" && ago < StopReportedFor {
-		out = append(out, raftfsm.Problem{Code: coded.CodeStopped, Text: "mysqld was stopped " + ago.Round(time.Second).String() + " ago (" + s.stopped.by + ")"})
+		out = append(out, raftfsm.Problem{
+			Code: coded.CodeStopped,
+			Text: "mysqld was stopped " + ago.Round(time.Second).String() + " ago (" + s.stopped.by + ")",
+		})
 	}
 	stored := s.tokens.Now()
 	if stored.Role != lease.RolePrimary {
 		if s.stopped.asReplica {
-			out = append(out, raftfsm.Problem{Code: coded.CodeLeftFirst, Text: "mysqld was stopped while replicating, and has not reconnected to its source yet"})
+			out = append(out, raftfsm.Problem{
+				Code: coded.CodeLeftFirst,
+				Text: "mysqld was stopped while replicating, and has not reconnected to its source yet",
+			})
 		}
 		return out
 	}

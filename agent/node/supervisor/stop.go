@@ -150,7 +150,10 @@ func (s *Supervisor) stoppedProblem() (raftfsm.Problem, bool) {
 	ended := s.hostShutdown
 	s.mu.Unlock()
 	if by == "" && ended {
-		return raftfsm.Problem{Code: coded.CodeKeptDown, Text: "mysqld was stopped for a shutdown of this host, and stays down until `ha mysqld start` or until the agent is restarted"}, true
+		return raftfsm.Problem{
+			Code: coded.CodeKeptDown,
+			Text: "mysqld was stopped for a shutdown of this host, and stays down until `ha mysqld start` or until the agent is restarted",
+		}, true
 	}
 	return raftfsm.Problem{Code: coded.CodeKeptDown, Text: "mysqld was stopped by " + by + " and stays down until `ha mysqld start`"}, by != ""
 }

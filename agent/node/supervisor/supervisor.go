@@ -186,7 +186,8 @@ func ReportError(r *raftfsm.Report, err error) {
 type unmanagedError int
 
 func (e unmanagedError) Error() string {
-	return fmt.Sprintf("a mysqld that the agent did not start already runs on this data directory (process %d): stop it, and keep the init system from starting it (systemctl disable --now mysql)", int(e))
+	return fmt.Sprintf("a mysqld that the agent did not start already runs on this data directory (process %d): "+
+		"stop it, and keep the init system from starting it (systemctl disable --now mysql)", int(e))
 }
 
 // Adopt connects to a mysqld that is already running, if there is one.

@@ -70,7 +70,8 @@ func (s *service) surveyWhenSteady(ctx context.Context) restart.Cluster {
 func skipped(m raftfsm.Member) bool { return m.Maintained() || m.Leaving }
 
 func alreadyRunning(r api.Rolling) error {
-	return coded.Busy("a rolling restart by %s is in progress", r.By).WithHint("Follow it with `ha mysqld restart --watch`, or end it with `ha mysqld restart --cancel`.")
+	return coded.Busy("a rolling restart by %s is in progress", r.By).
+		WithHint("Follow it with `ha mysqld restart --watch`, or end it with `ha mysqld restart --cancel`.")
 }
 
 // checkCluster refuses a cluster in which no rolling restart can begin.

@@ -43,7 +43,8 @@ func StepDown(ctx context.Context, cfg config.Config, timeout time.Duration) (ap
 	}
 	actx, cancel := context.WithTimeout(ctx, timeout+KillTimeout+local.ReplyMargin)
 	defer cancel()
-	r, agentErr := local.AskSocket[api.StepDownReply](actx, local.Socket(cfg.RuntimeDir, strings.TrimSpace(string(id))), http.MethodPost, api.PathStepDown, api.StepDown{Timeout: timeout})
+	r, agentErr := local.AskSocket[api.StepDownReply](actx,
+		local.Socket(cfg.RuntimeDir, strings.TrimSpace(string(id))), http.MethodPost, api.PathStepDown, api.StepDown{Timeout: timeout})
 	if agentErr == nil {
 		return r, nil
 	}
@@ -86,7 +87,8 @@ func KillPrimary(ctx context.Context, cfg config.Config) (api.StepDownReply, err
 	if !found {
 		return api.StepDownReply{Done: api.StepDownNothing}, nil
 	}
-	return api.StepDownReply{Done: api.StepDownKilled}, supervisor.KillWithoutAgent(ctx, md, md.Process.PID(), cfg.DataDir, errors.New("its host is stopping, and the agent does not answer"))
+	return api.StepDownReply{Done: api.StepDownKilled}, supervisor.KillWithoutAgent(ctx,
+		md, md.Process.PID(), cfg.DataDir, errors.New("its host is stopping, and the agent does not answer"))
 }
 
 // StopWithCluster stops mysqld if no server of the cluster remains, and returns why none does, or "" if it did nothing.

@@ -39,7 +39,8 @@ func Start(t testing.TB, ip string) s3.Config {
 		}
 		return path
 	}
-	identities := write("s3.json", fmt.Sprintf(`{"identities": [{"name": "ha", "credentials": [{"accessKey": %q, "secretKey": %q}], "actions": ["Admin", "Read", "Write", "List", "Tagging"]}]}`, user, password))
+	identities := write("s3.json",
+		fmt.Sprintf(`{"identities": [{"name": "ha", "credentials": [{"accessKey": %q, "secretKey": %q}], "actions": ["Admin", "Read", "Write", "List", "Tagging"]}]}`, user, password))
 	log, err := os.Create(filepath.Join(dir, "weed.log"))
 	if err != nil {
 		t.Fatal(err)

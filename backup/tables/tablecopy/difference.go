@@ -265,7 +265,8 @@ func (s *Session) compareWhole(ctx context.Context, p pair, d *Difference) error
 		"  LEFT JOIN %[4]s ON l.ha_digest = c.ha_row",
 		names(p.columns, "c."), p.digest("c"), p.copied.SQL(), p.tally(p.live.SQL()))
 	const missing = "c.ha_n > IFNULL(l.ha_count, 0)"
-	err := s.counts(ctx, fmt.Sprintf("SELECT SUM(%s), (SELECT COUNT(*) FROM %s) - IFNULL(SUM(NOT (%[1]s)), 0)%[3]s", missing, p.live.SQL(), from), &d.Missing, &d.OnlyLive)
+	err := s.counts(ctx, fmt.Sprintf("SELECT SUM(%s), (SELECT COUNT(*) FROM %s) - IFNULL(SUM(NOT (%[1]s)), 0)%[3]s", missing, p.live.SQL(), from),
+		&d.Missing, &d.OnlyLive)
 	if d.Missing > 0 {
 		d.Insert = p.insert() + "\n " + from + "\n  WHERE " + missing
 	}

@@ -128,7 +128,9 @@ func (s *Session) strayed(ctx context.Context, j *Journal, k foreignKey, parent 
 		return false, nil
 	}
 	moves := func(j *Journal, columns []column) string {
-		return "SELECT " + names(columns, "u.") + ", " + joined(columns, ", ", func(c column) string { return fmt.Sprintf("a.%s AS ha_%d", quote(c.name), slices.Index(columns, c)) }) +
+		return "SELECT " + names(columns, "u.") + ", " + joined(columns, ", ", func(c column) string {
+			return fmt.Sprintf("a.%s AS ha_%d", quote(c.name), slices.Index(columns, c))
+		}) +
 			" FROM " + entries(j.name, beforeRow) + " WHERE " + lost(beforeRow, columns) +
 			joined(columns, "", func(c column) string { return " AND a." + quote(c.name) + " IS NOT NULL" })
 	}

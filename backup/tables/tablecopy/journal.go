@@ -142,7 +142,8 @@ func (j *Journal) differences() []string {
 	if len(j.key) == 0 {
 		surplus := func(kind, in, over string) string {
 			return enter(kind, "c", "c.ha_digest", "c.ha_rank", fmt.Sprintf(
-				"(SELECT %s, %s AS ha_digest, ROW_NUMBER() OVER (PARTITION BY %[2]s) AS ha_rank FROM %[3]s l) c LEFT JOIN %[4]s ON l.ha_digest = c.ha_digest WHERE c.ha_rank > IFNULL(l.ha_count, 0)",
+				"(SELECT %s, %s AS ha_digest, ROW_NUMBER() OVER (PARTITION BY %[2]s) AS ha_rank FROM %[3]s l) c LEFT JOIN %[4]s ON "+
+					"l.ha_digest = c.ha_digest WHERE c.ha_rank > IFNULL(l.ha_count, 0)",
 				names(j.columns, "l."), p.digest("l"), in, p.tally(over)))
 		}
 		return []string{surplus(deletedRow, old, now), surplus(insertedRow, now, old)}

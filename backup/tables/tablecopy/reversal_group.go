@@ -81,7 +81,8 @@ func (s *Session) guardLinks(ctx context.Context, r *Reversal) error {
 			return err
 		}
 		rows := "rows of " + k.child.String() + " that refer to " + k.parent.String()
-		r.checksBefore += check("SELECT IF((" + sum + ") = " + cmp.Or(r.journal.children[k.id()], "0") + ",\n  NULL, " + flavor.Quote(rows+" were added, changed or deleted since") + ")")
+		r.checksBefore += check("SELECT IF((" + sum + ") = " + cmp.Or(r.journal.children[k.id()], "0") + ",\n  NULL, " +
+			flavor.Quote(rows+" were added, changed or deleted since") + ")")
 		r.checksAfter += check("SELECT " + flavor.Quote(rows+" would lose their parent") + childRows(k, r.Journal) + "\n  AND NOT " + k.holds("c"))
 	}
 	for _, k := range r.live.references {
@@ -144,7 +145,8 @@ func together(members []*Reversal) string {
 			changes.WriteString(st.batches(i + 1))
 		}
 	}
-	return "\n" + comment("Old and new rows could not be matched with certainty, so one transaction reverses "+tables+".\nIt commits only if every row is reversed.") +
+	return "\n" +
+		comment("Old and new rows could not be matched with certainty, so one transaction reverses "+tables+".\nIt commits only if every row is reversed.") +
 		each(func(r *Reversal) string { return r.live.triggerWarning() }) + prepared.String() +
 		"SET @ha_obstacle = NULL, SESSION autocommit = 0;\nSET TRANSACTION ISOLATION LEVEL SERIALIZABLE;\nSTART TRANSACTION;\n" + marks.String() +
 		each(func(r *Reversal) string {

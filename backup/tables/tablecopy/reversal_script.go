@@ -78,7 +78,8 @@ func (s *Script) reversed() string {
 		}
 	}
 	if len(all) > 1 && again.Len() > 0 {
-		b.WriteString("\n" + comment("Retries the rows that a constraint refused, because a later step may have made way for them.") + s.releaseOrphans() + again.String())
+		b.WriteString("\n" + comment("Retries the rows that a constraint refused, because a later step may have made way for them.") +
+			s.releaseOrphans() + again.String())
 	}
 	b.WriteString("\n" + comment("Lists the rows that were not reversed."))
 	for _, r := range s.reversals {
@@ -163,7 +164,8 @@ func (st step) hasParents() (text string) {
 
 // reinsert returns the statement that puts deleted rows back.
 func (st step) reinsert() string {
-	text := "INSERT " + st.ignore() + "INTO " + st.live.SQL() + " (" + names(st.columns, "") + ")\n  SELECT " + names(st.columns, "u.") + " FROM " + entries(st.Journal, st.kind)
+	text := "INSERT " + st.ignore() + "INTO " + st.live.SQL() + " (" + names(st.columns, "") + ")\n  SELECT " + names(st.columns, "u.") +
+		" FROM " + entries(st.Journal, st.kind)
 	where := "\n  WHERE " + st.due()
 	if len(st.key) > 0 {
 		text += " LEFT JOIN " + st.byKey() + " ON " + st.sameKey("l", "u")
@@ -225,7 +227,8 @@ func (st step) referencedKeysFree() (joins, free string) {
 			continue
 		}
 		other := fmt.Sprint("other", i+1)
-		joins += "\n  LEFT JOIN " + st.live.SQL() + " " + other + " ON " + pair{live: st.live, key: columns}.sameKey(other, "u") + " AND NOT (" + st.sameKey(other, "a") + ")"
+		joins += "\n  LEFT JOIN " + st.live.SQL() + " " + other + " ON " + pair{live: st.live, key: columns}.sameKey(other, "u") +
+			" AND NOT (" + st.sameKey(other, "a") + ")"
 		free += " AND " + st.key[0].isNull(other)
 	}
 	return joins, free
@@ -295,7 +298,8 @@ func (st step) batches(n int) string {
 		fmt.Fprintf(&b, "SET @ha_from = %d;%s EXECUTE undo%d;%s EXECUTE record%d;%s\n", from, begin, n, count, n, commit)
 	}
 	if st.unchecked() && !st.AllOrNothing {
-		return comment("The rows may refer to rows that are inserted later, so references to "+joined(st.later, ", ", Name.String)+" are not checked.") + withoutChecks(b.String())
+		return comment("The rows may refer to rows that are inserted later, so references to "+joined(st.later, ", ", Name.String)+" are not checked.") +
+			withoutChecks(b.String())
 	}
 	return b.String()
 }

@@ -214,7 +214,8 @@ func (s *Session) Verify(ctx context.Context, source *Session, t *Table, copied 
 	if err := source.read(ctx, t.allRows(t.Name), expected, func(row []any) error { add(&want, &wantAll, row); return nil }); err != nil {
 		return false, err
 	}
-	if err := s.read(ctx, t.allRows(copied), joined(columns, ", ", column.verified), func(row []any) error { add(&got, &gotAll, row); progress(); return nil }); err != nil {
+	if err := s.read(ctx, t.allRows(copied),
+		joined(columns, ", ", column.verified), func(row []any) error { add(&got, &gotAll, row); progress(); return nil }); err != nil {
 		return false, err
 	}
 	if got != want {

@@ -127,7 +127,9 @@ func (s *Session) Exists(ctx context.Context, n Name) (bool, error) {
 // Contents returns the user's tables and sequences in a schema, and describes its views, routines and events.
 func (s *Session) Contents(ctx context.Context, schema string) (tables, others []string, err error) {
 	is := "_SCHEMA = " + flavor.Quote(schema)
-	if tables, err = s.column(ctx, "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED', 'SEQUENCE') AND TABLE"+is+" ORDER BY 1"); err != nil {
+	if tables, err = s.column(ctx,
+		"SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED', 'SEQUENCE') AND TABLE"+is+
+			" ORDER BY 1"); err != nil {
 		return nil, nil, err
 	}
 	for _, query := range []string{
@@ -174,9 +176,10 @@ func (s *Session) Describe(ctx context.Context, n Name) (*Table, error) {
 }
 
 func (s *Session) readColumns(ctx context.Context, t *Table) error {
-	rows, err := s.text(ctx, "SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, CHARACTER_SET_NAME, GENERATION_EXPRESSION, EXTRA, COLUMN_DEFAULT, COLLATION_NAME, IS_NULLABLE,"+
-		" COLUMN_DEFAULT IS NULL FROM information_schema.COLUMNS"+
-		t.where()+" ORDER BY ORDINAL_POSITION")
+	rows, err := s.text(ctx,
+		"SELECT COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, CHARACTER_SET_NAME, GENERATION_EXPRESSION, EXTRA, COLUMN_DEFAULT, COLLATION_NAME, IS_NULLABLE,"+
+			" COLUMN_DEFAULT IS NULL FROM information_schema.COLUMNS"+
+			t.where()+" ORDER BY ORDINAL_POSITION")
 	for _, r := range rows {
 		t.columns = append(t.columns, column{name: r[0], kind: r[1], fullType: r[2], charset: r[3], defaultText: r[6],
 			collation: r[7], nullable: r[8] == "YES", stamp: strings.Contains(strings.ToLower(r[5]), "on update"),

@@ -59,7 +59,13 @@ func Observe(s *raftfsm.State, v *raftfsm.View) Seen {
 }
 
 func observeNode(s *raftfsm.State, v *raftfsm.View, m raftfsm.Member, o raftfsm.OrderView) SealedNode {
-	n := SealedNode{Name: m.Name, Acker: !o.Order.Former, Priority: m.Priority, ZoneRank: s.Policy.PrimaryZones.Rank(m.Zone), Barred: promotionObstacle(s, v, m)}
+	n := SealedNode{
+		Name:     m.Name,
+		Acker:    !o.Order.Former,
+		Priority: m.Priority,
+		ZoneRank: s.Policy.PrimaryZones.Rank(m.Zone),
+		Barred:   promotionObstacle(s, v, m),
+	}
 	a := o.Answer
 	switch {
 	case a == nil:

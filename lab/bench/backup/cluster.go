@@ -104,7 +104,8 @@ func (b *bench) scheduled(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("a scheduled backup of %.0f MB in %d files and its restore test took %.0f s\n", mb(tested.Bytes), tested.FileCount(), time.Since(began).Seconds())
+	fmt.Printf("a scheduled backup of %.0f MB in %d files and its restore test took %.0f s\n",
+		mb(tested.Bytes), tested.FileCount(), time.Since(began).Seconds())
 	if b.which == caseFiles && tested.FileCount() < b.files || b.which == caseLarge && float64(tested.Bytes) < b.large*1e9 {
 		return errors.New("the backup is smaller than the data")
 	}

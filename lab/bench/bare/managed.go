@@ -28,7 +28,8 @@ func (b *Cluster) Whole(ctx context.Context) (*Server, error) {
 		}
 		var from, receives, applies string
 		err := s.DB.QueryRowContext(ctx, "SELECT c.HOST, s.SERVICE_STATE, a.SERVICE_STATE FROM performance_schema.replication_connection_configuration c"+
-			" JOIN performance_schema.replication_connection_status s USING (CHANNEL_NAME) JOIN performance_schema.replication_applier_status a USING (CHANNEL_NAME)").
+			" JOIN performance_schema.replication_connection_status s USING (CHANNEL_NAME) JOIN "+
+			"performance_schema.replication_applier_status a USING (CHANNEL_NAME)").
 			Scan(&from, &receives, &applies)
 		if err != nil {
 			return nil, fmt.Errorf("%s does not replicate: %w", s.Name, err)

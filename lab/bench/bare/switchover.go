@@ -36,7 +36,8 @@ func (b *Cluster) SwitchOver(ctx context.Context, old *Server) (*Server, error) 
 		return nil, err
 	}
 	var timedOut int
-	if err := next.DB.QueryRowContext(ctx, "SELECT WAIT_FOR_EXECUTED_GTID_SET(?, 30)", strings.ReplaceAll(set, "\n", "")).Scan(&timedOut); err != nil || timedOut != 0 {
+	if err := next.DB.QueryRowContext(ctx, "SELECT WAIT_FOR_EXECUTED_GTID_SET(?, 30)", strings.ReplaceAll(set, "\n", "")).Scan(&timedOut); err != nil ||
+		timedOut != 0 {
 		return nil, errors.Join(fmt.Errorf("%s does not catch up", next.Name), err)
 	}
 	err := next.Exec(ctx, "STOP REPLICA IO_THREAD", "SET GLOBAL rpl_semi_sync_source_enabled=ON", "SET GLOBAL super_read_only=OFF, GLOBAL read_only=OFF")

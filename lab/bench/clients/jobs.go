@@ -74,7 +74,8 @@ func (j job) measure(ctx context.Context, st *stage.Stage, login stage.Login, n 
 				stopped = append(stopped, "    "+message+"\n")
 			}
 		}
-		fmt.Printf("%s, %d %s: %d finished correctly, %d stopped with an error\n%s", j.name, n, kind.name, n-len(stopped), len(stopped), strings.Join(stopped, ""))
+		fmt.Printf("%s, %d %s: %d finished correctly, %d stopped with an error\n%s",
+			j.name, n, kind.name, n-len(stopped), len(stopped), strings.Join(stopped, ""))
 	}
 	return nil
 }

@@ -28,7 +28,8 @@ func report(cs clients, name string, events []event) error {
 	for _, c := range cs {
 		t := count(c, events)
 		fmt.Fprintf(table, "%s\t%s\t%d\t%.2f\t%d\t%d\t%d\t%d ms\t%d ms\t%d ms\t%d ms\n", c.stack, c.path, t.errors,
-			float64(t.errors)/float64(len(events)), len(t.atCommit), t.deadlocks, t.idleLost, ms(t.pauses, 50), ms(t.pauses, 95), ms(t.gaps, 50), ms(t.gaps, 95))
+			float64(t.errors)/float64(len(events)),
+			len(t.atCommit), t.deadlocks, t.idleLost, ms(t.pauses, 50), ms(t.pauses, 95), ms(t.gaps, 50), ms(t.gaps, 95))
 		if c.path == viaRouter {
 			if t.deadlocks > 0 && !events[0].crash {
 				errs = append(errs, fmt.Errorf("%s lost %d transactions at switchovers", c, t.deadlocks))

@@ -104,7 +104,8 @@ func judge(gaps, script []time.Duration) error {
 	err := ratio.AtMost(wantRatio, "the script's p50")
 	p95, usual := stage.Percentile(gaps, 95), stage.Percentile(script, 50)
 	if late := float64(p95) / float64(usual); len(gaps) >= enough && late > wantLate {
-		err = errors.Join(err, stage.Missed("slow outliers: p95 is %.2f times the script's p50 (%s and %s), and the goal is at most %.1f", late, ms(p95), ms(usual), wantLate))
+		err = errors.Join(err,
+			stage.Missed("slow outliers: p95 is %.2f times the script's p50 (%s and %s), and the goal is at most %.1f", late, ms(p95), ms(usual), wantLate))
 	}
 	return err
 }
@@ -119,7 +120,9 @@ func ms(d time.Duration) string { return fmt.Sprintf("%d ms", d.Milliseconds()) 
 
 // measure kills the primary repeatedly, with full recovery in between. After each round it calls
 // other, if not nil, to give another cluster its turn.
-func measure(ctx context.Context, binary, base string, rounds int, has size, pace time.Duration, other func(ctx context.Context, round int) error) ([]time.Duration, load.Verdict, error) {
+func measure(
+	ctx context.Context, binary, base string, rounds int, has size, pace time.Duration, other func(ctx context.Context, round int) error,
+) ([]time.Duration, load.Verdict, error) {
 	var v load.Verdict
 	st, err := stage.Up(ctx, binary, base)
 	if err != nil {

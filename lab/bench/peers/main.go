@@ -156,7 +156,8 @@ func (p *peer) measure(ctx context.Context, rounds int, by string) error {
 	for _, way := range []struct {
 		name   string
 		inject func(*peer) fault
-	}{{"killed", func(p *peer) fault { return p.kill }}, {"frozen", func(p *peer) fault { return p.freeze }}, {"switchover", func(p *peer) fault { return p.switchOver }}} {
+	}{{"killed", func(p *peer) fault { return p.kill }},
+		{"frozen", func(p *peer) fault { return p.freeze }}, {"switchover", func(p *peer) fault { return p.switchOver }}} {
 		if way.inject(p) == nil || by != "" && by != way.name {
 			line += " – |"
 			continue

@@ -38,7 +38,8 @@ func (b *bench) loaded(ctx context.Context) error {
 // backup takes a backup and returns its duration.
 func (b *bench) backup(ctx context.Context) (time.Duration, error) {
 	began := time.Now()
-	out, err := exec.CommandContext(ctx, b.st.Binary, "backup", "--config", b.st.ClientConfig(), "--to", filepath.Join(b.st.Dir, "backups"), "--throttle", b.throttle).CombinedOutput()
+	out, err := exec.CommandContext(ctx, b.st.Binary,
+		"backup", "--config", b.st.ClientConfig(), "--to", filepath.Join(b.st.Dir, "backups"), "--throttle", b.throttle).CombinedOutput()
 	if err != nil {
 		return 0, fmt.Errorf("ha backup: %w: %s", err, bytes.TrimSpace(out))
 	}
@@ -79,7 +80,8 @@ func (b *bench) measureImpact(ctx context.Context, c copying) error {
 	gap, gapAt := load.LongestGap(acks, at, end)
 	quiet := load.Gap(acks, rested, rested.Add(took))
 	share := during / before
-	fmt.Printf("under load (%d writers, %s between two rows), %s: %s %s; longest time without an acknowledged row %d ms, %s after its start (%d ms in an equal period afterwards); %.0f rows/s, %.0f %% of the %.0f before\n",
+	fmt.Printf("under load (%d writers, %s between two rows), %s: %s %s; "+
+		"longest time without an acknowledged row %d ms, %s after its start (%d ms in an equal period afterwards); %.0f rows/s, %.0f %% of the %.0f before\n",
 		b.writers, b.pace, b.throttle, c.name, sec(took), gap.Milliseconds(), sec(gapAt.Sub(at)), quiet.Milliseconds(), during, 100*share, before)
 	if gap > wantGap {
 		b.st.Explain(at, gapAt.Add(-time.Second), gapAt.Add(gap+time.Second))

@@ -79,7 +79,8 @@ func (b *bench) script(ctx context.Context, donor, primary string) (time.Duratio
 	if err != nil {
 		return 0, err
 	}
-	if err := s.Exec(ctx, "SET GLOBAL super_read_only=OFF", "SET GLOBAL read_only=OFF", fmt.Sprintf("SET GLOBAL clone_valid_donor_list='%s'", from.MySQL)); err != nil {
+	if err := s.Exec(ctx, "SET GLOBAL super_read_only=OFF",
+		"SET GLOBAL read_only=OFF", fmt.Sprintf("SET GLOBAL clone_valid_donor_list='%s'", from.MySQL)); err != nil {
 		return 0, err
 	}
 	began := time.Now()
@@ -94,8 +95,10 @@ func (b *bench) script(ctx context.Context, donor, primary string) (time.Duratio
 	if err := s.Start(ctx); err != nil {
 		return 0, err
 	}
-	if err := s.Exec(ctx, fmt.Sprintf("CHANGE REPLICATION SOURCE TO SOURCE_HOST='%s', SOURCE_PORT=%s, SOURCE_USER='%s', SOURCE_PASSWORD='%s', SOURCE_AUTO_POSITION=1, SOURCE_SSL=1",
-		host, port, copyUser, copyPass), "START REPLICA"); err != nil {
+	if err := s.Exec(ctx,
+		fmt.Sprintf("CHANGE REPLICATION SOURCE TO SOURCE_HOST='%s', SOURCE_PORT=%s, SOURCE_USER='%s', SOURCE_PASSWORD='%s', "+
+			"SOURCE_AUTO_POSITION=1, SOURCE_SSL=1",
+			host, port, copyUser, copyPass), "START REPLICA"); err != nil {
 		return 0, err
 	}
 	err = load.AwaitExecuted(ctx, p, s.DB)

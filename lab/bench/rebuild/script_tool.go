@@ -46,7 +46,8 @@ func (b *bench) byTool(ctx context.Context, s *bare.Server, donor, source string
 		return 0, err
 	}
 	if err := s.Exec(ctx, fmt.Sprintf("SET GLOBAL gtid_slave_pos='%s'", bytes.TrimSpace(position)),
-		fmt.Sprintf("CHANGE MASTER TO MASTER_HOST='%s', MASTER_PORT=%s, MASTER_USER='%s', MASTER_PASSWORD='%s', MASTER_USE_GTID=slave_pos", host, port, copyUser, copyPass),
+		fmt.Sprintf("CHANGE MASTER TO MASTER_HOST='%s', MASTER_PORT=%s, MASTER_USER='%s', MASTER_PASSWORD='%s', MASTER_USE_GTID=slave_pos",
+			host, port, copyUser, copyPass),
 		"START SLAVE"); err != nil {
 		return 0, err
 	}

@@ -70,7 +70,8 @@ func (b *bench) fill(ctx context.Context, s *server, have, n int) (int, error) {
 	end := time.Now().Add(b.prepare)
 	for have < n && time.Now().Before(end) {
 		more := min(partitions, n-have)
-		if _, err := s.root.ExecContext(ctx, fmt.Sprintf("CREATE TABLE size.t%d (id INT PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS %d", have, more)); err != nil {
+		if _, err := s.root.ExecContext(ctx,
+			fmt.Sprintf("CREATE TABLE size.t%d (id INT PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS %d", have, more)); err != nil {
 			return have, err
 		}
 		have += more

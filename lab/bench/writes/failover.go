@@ -62,7 +62,8 @@ func measureFailovers(ctx context.Context, p plan, d *disk, st *stage.Stage) (ve
 			}
 		}
 		verdicts = append(verdicts,
-			verdictOf(gap <= takeoverLimit, "%s: the longest of %d took %.0f ms, and no row was lost; the goal is at most %s", c, 2*p.kills, ms(gap), takeoverLimit),
+			verdictOf(gap <= takeoverLimit,
+				"%s: the longest of %d took %.0f ms, and no row was lost; the goal is at most %s", c, 2*p.kills, ms(gap), takeoverLimit),
 			verdictOf(spread <= maxSpread, "%s: p99 was up to %.1f times the median; the goal is at most %d", c, spread, maxSpread))
 	}
 	return verdicts, nil

@@ -69,7 +69,8 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("set up %s %s in %.0f s; an acknowledged commit is:\n", columns[0].stage.Flavor.Product(), columns[0].stage.Flavor.Series(), time.Since(began).Seconds())
+	fmt.Printf("set up %s %s in %.0f s; an acknowledged commit is:\n",
+		columns[0].stage.Flavor.Product(), columns[0].stage.Flavor.Series(), time.Since(began).Seconds())
 	for _, c := range columns {
 		fmt.Printf("  %-16s %s\n", c.name, c.holds)
 	}

@@ -82,7 +82,8 @@ func run(ctx context.Context, network *hosts.Network, c hosts.Config, script str
 	defer h.Stop()
 	defer os.Remove(script) // another process may get the id
 	defer os.Remove(script + ".pid")
-	if err := errors.Join(os.WriteFile(script, fmt.Appendf(nil, enter, h.PID()), 0o700), os.WriteFile(script+".pid", fmt.Appendln(nil, h.PID()), 0o600)); err != nil {
+	if err := errors.Join(os.WriteFile(script, fmt.Appendf(nil, enter, h.PID()), 0o700),
+		os.WriteFile(script+".pid", fmt.Appendln(nil, h.PID()), 0o600)); err != nil {
 		return err
 	}
 	if h.Shell(ctx, hosts.AwaitSystemd).Run() == nil {

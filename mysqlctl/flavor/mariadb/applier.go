@@ -39,7 +39,8 @@ func (applier) WorkerError(_ context.Context, _ flavor.Querier, e flavor.Replica
 var idleStates = []string{"Slave has read all", "Waiting for work from SQL thread", "Waiting until MASTER_DELAY", "Waiting for room in worker"}
 
 func (applier) Applying(ctx context.Context, q flavor.Querier) (bool, error) {
-	states, err := flavor.Column[string](ctx, q, "SELECT COALESCE(STATE, '') FROM information_schema.PROCESSLIST WHERE COMMAND IN ('Slave_SQL', 'Slave_worker')")
+	states, err := flavor.Column[string](ctx,
+		q, "SELECT COALESCE(STATE, '') FROM information_schema.PROCESSLIST WHERE COMMAND IN ('Slave_SQL', 'Slave_worker')")
 	return slices.ContainsFunc(states, func(state string) bool {
 		return !slices.ContainsFunc(idleStates, func(idle string) bool { return strings.HasPrefix(state, idle) })
 	}), err

@@ -104,8 +104,9 @@ func (binlog) Filters(ctx context.Context, q flavor.Querier, user string) (flavo
 		return f, fmt.Errorf("cannot read the binary log filters: sessions %v are still running an earlier %s", hung, showBinlog)
 	}
 	// Filters that were set at run time are left out: the status of the channel shows those.
-	sets, err := q.Sets(ctx, showBinlog+"; SELECT 'filter' AS kind, LOWER(VARIABLE_NAME) AS name, GLOBAL_VALUE AS rule FROM information_schema.SYSTEM_VARIABLES"+
-		" WHERE VARIABLE_NAME IN ('"+strings.Join(filterVariables, "', '")+"') AND GLOBAL_VALUE <> '' AND GLOBAL_VALUE_ORIGIN <> 'SQL' ORDER BY 2")
+	sets, err := q.Sets(ctx,
+		showBinlog+"; SELECT 'filter' AS kind, LOWER(VARIABLE_NAME) AS name, GLOBAL_VALUE AS rule FROM information_schema.SYSTEM_VARIABLES"+
+			" WHERE VARIABLE_NAME IN ('"+strings.Join(filterVariables, "', '")+"') AND GLOBAL_VALUE <> '' AND GLOBAL_VALUE_ORIGIN <> 'SQL' ORDER BY 2")
 	for _, r := range sets["replica"] { // Sets files the rows of any SHOW statement under "replica"
 		f.BinlogDoDB, f.BinlogIgnoreDB = r["Binlog_Do_DB"], r["Binlog_Ignore_DB"]
 	}

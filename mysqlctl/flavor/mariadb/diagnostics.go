@@ -29,7 +29,8 @@ func newDiagnostics(r release) flavor.Diagnostics { return diagnostics{r} }
 func firstNames(ctx context.Context, q flavor.Querier, query string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, flavor.DiagnosticTimeout)
 	defer cancel()
-	return flavor.Column[string](ctx, q, fmt.Sprintf("SET STATEMENT max_statement_time = %g FOR %s LIMIT %d", flavor.DiagnosticTimeout.Seconds(), query, flavor.MaxNames+1))
+	return flavor.Column[string](ctx, q,
+		fmt.Sprintf("SET STATEMENT max_statement_time = %g FOR %s LIMIT %d", flavor.DiagnosticTimeout.Seconds(), query, flavor.MaxNames+1))
 }
 
 // userTables is an SQL condition on information_schema.TABLES that selects the tables with user data.
@@ -92,14 +93,18 @@ var hazards = map[flavor.Hazard]struct{ query, explanation string }{
  WHERE TABLE_SCHEMA NOT IN ('sys', 'mysql') AND SECURITY_TYPE = 'DEFINER' AND ` + noDefiner,
 		"defined by accounts that do not exist: these objects fail whenever they are used"},
 	flavor.OtherManager: {"SELECT 'wsrep_on' FROM information_schema.GLOBAL_VARIABLES WHERE VARIABLE_NAME = 'WSREP_ON' AND VARIABLE_VALUE = 'ON'",
-		"this server is a node of a Galera cluster, in which other nodes accept writes too: take it out of that cluster, and remove the wsrep options from the configuration"},
+		"this server is a node of a Galera cluster, in which other nodes accept writes too: " +
+			"take it out of that cluster, and remove the wsrep options from the configuration"},
 	flavor.UnloggedTables: {`SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.COLUMNS
  WHERE GENERATION_EXPRESSION = 'ROW START' AND DATA_TYPE = 'bigint' AND TABLE_SCHEMA NOT IN ` + flavor.SystemSchemas,
-		"versioned by transaction IDs: MariaDB logs changes to these tables as statements, and may not log INSERT ... SELECT at all, so replicas can lack acknowledged rows"},
+		"versioned by transaction IDs: MariaDB logs changes to these tables as statements, and may not log INSERT ... " +
+			"SELECT at all, so replicas can lack acknowledged rows"},
 	flavor.UnloggedSequences: {unloggedSequences,
-		"NEXTVAL in a default, with a foreign key, trigger or stored function: MariaDB does not log that the sequence advances, so after a failover it repeats its values"},
+		"NEXTVAL in a default, with a foreign key, trigger or stored function: " +
+			"MariaDB does not log that the sequence advances, so after a failover it repeats its values"},
 	flavor.IgnoresReadOnly: {ignoreReadOnly, "can write to a replica or a former primary, because read_only does not apply to READ_ONLY ADMIN"},
-	flavor.BinlogInEngine: {"SELECT CONCAT('binlog_storage_engine=', VARIABLE_VALUE) FROM information_schema.GLOBAL_VARIABLES WHERE VARIABLE_NAME = 'BINLOG_STORAGE_ENGINE' AND VARIABLE_VALUE <> ''",
+	flavor.BinlogInEngine: {"SELECT CONCAT('binlog_storage_engine=', " +
+		"VARIABLE_VALUE) FROM information_schema.GLOBAL_VARIABLES WHERE VARIABLE_NAME = 'BINLOG_STORAGE_ENGINE' AND VARIABLE_VALUE <> ''",
 		"commits cannot wait for acknowledgements, and ha cannot read this binary log"},
 }
 

@@ -111,7 +111,8 @@ func (e external) MakeReadOnly(ctx context.Context, q flavor.Querier, exec flavo
 // MakeWritable ends the sessions that began as read-only, because they would stay so.
 func (e external) MakeWritable(ctx context.Context, q flavor.Querier, exec flavor.Execer) error {
 	var sessionsReadOnly bool
-	if err := q.One(ctx, []any{&sessionsReadOnly}, "SELECT VARIABLE_VALUE = 'ON' FROM information_schema.GLOBAL_VARIABLES WHERE VARIABLE_NAME IN ('TX_READ_ONLY', 'TRANSACTION_READ_ONLY')"); err != nil {
+	if err := q.One(ctx, []any{&sessionsReadOnly},
+		"SELECT VARIABLE_VALUE = 'ON' FROM information_schema.GLOBAL_VARIABLES WHERE VARIABLE_NAME IN ('TX_READ_ONLY', 'TRANSACTION_READ_ONLY')"); err != nil {
 		return err
 	}
 	if sessionsReadOnly {
@@ -127,7 +128,8 @@ func (e external) MakeWritable(ctx context.Context, q flavor.Querier, exec flavo
 
 // killSessions disconnects all clients except replicas. KILL SOFT does not release a commit that waits for its acknowledgement.
 func (external) killSessions(ctx context.Context, q flavor.Querier, exec flavor.Execer) ([]uint64, error) {
-	ids, err := q.IDs(ctx, "SELECT ID FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID() AND USER <> 'system user' AND COMMAND NOT IN ('Binlog Dump', 'Daemon')")
+	ids, err := q.IDs(ctx,
+		"SELECT ID FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID() AND USER <> 'system user' AND COMMAND NOT IN ('Binlog Dump', 'Daemon')")
 	if err != nil {
 		return nil, err
 	}

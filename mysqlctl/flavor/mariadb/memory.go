@@ -51,7 +51,8 @@ func (memory) EndInitFile(text string) string {
 func (memory) OpenMemoryTables() []string {
 	quoted := func(column string) string { return "'`', REPLACE(t." + column + ", '`', '``'), '`'" }
 	return []string{"BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR SQLEXCEPTION DO 0; " +
-		"FOR t IN (SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND TABLE_SCHEMA NOT IN " + flavor.SystemSchemas + ") DO " +
+		"FOR t IN (SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND TABLE_SCHEMA NOT IN " +
+		flavor.SystemSchemas + ") DO " +
 		"EXECUTE IMMEDIATE CONCAT('DO (SELECT 1 FROM ', " + quoted("TABLE_SCHEMA") + ", '.', " + quoted("TABLE_NAME") + ", ' LIMIT 1)'); END FOR; END"}
 }
 

@@ -104,7 +104,8 @@ func isQueueing(channel flavor.Row) bool {
 // Stalls counts a receiver as silent only if it waits for disk space, because MariaDB does not show when it last
 // received an event.
 func (monitor) Stalls(ctx context.Context, q flavor.Querier) (s flavor.Stalls, err error) {
-	sets, err := q.Sets(ctx, selectThreads+"; SELECT 'receiver' AS kind FROM information_schema.PROCESSLIST WHERE COMMAND = 'Slave_IO' AND STATE = '"+diskState+"'")
+	sets, err := q.Sets(ctx,
+		selectThreads+"; SELECT 'receiver' AS kind FROM information_schema.PROCESSLIST WHERE COMMAND = 'Slave_IO' AND STATE = '"+diskState+"'")
 	s.SilentReceivers = len(sets["receiver"])
 	for _, t := range sets["thread"] {
 		if t["command"] == dumpCommand {

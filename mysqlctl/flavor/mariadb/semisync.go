@@ -166,7 +166,8 @@ func (semiSync) NewestDump(ctx context.Context, q flavor.Querier, within time.Du
 }
 
 func (s semiSync) DumpSessions(ctx context.Context, q flavor.Querier, replicaUUID, account string) ([]uint64, error) {
-	sets, err := q.Sets(ctx, selectDumps+"; SELECT 'account' AS kind, ID AS id FROM information_schema.PROCESSLIST WHERE USER <> '' AND USER = "+flavor.Quote(account))
+	sets, err := q.Sets(ctx,
+		selectDumps+"; SELECT 'account' AS kind, ID AS id FROM information_schema.PROCESSLIST WHERE USER <> '' AND USER = "+flavor.Quote(account))
 	if err != nil {
 		return nil, err
 	}

@@ -49,7 +49,8 @@ func (server) HasVariable(ctx context.Context, q flavor.Querier, name string) (b
 
 // ChangedVariables returns no persisted values, because MariaDB has no SET PERSIST.
 func (server) ChangedVariables(ctx context.Context, q flavor.Querier) ([]string, map[string]string, error) {
-	changed, err := flavor.Column[string](ctx, q, "SELECT LOWER(VARIABLE_NAME) FROM information_schema.SYSTEM_VARIABLES WHERE GLOBAL_VALUE_ORIGIN = 'SQL' ORDER BY 1")
+	changed, err := flavor.Column[string](ctx,
+		q, "SELECT LOWER(VARIABLE_NAME) FROM information_schema.SYSTEM_VARIABLES WHERE GLOBAL_VALUE_ORIGIN = 'SQL' ORDER BY 1")
 	return changed, nil, err
 }
 

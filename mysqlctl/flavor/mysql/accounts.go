@@ -38,7 +38,8 @@ func (d accountsPart) identified(l flavor.Login) string {
 
 // limits returns the clauses that exempt an account from the server's limits.
 func (d accountsPart) limits() string {
-	clauses := fmt.Sprintf("WITH MAX_QUERIES_PER_HOUR 0 MAX_UPDATES_PER_HOUR 0 MAX_CONNECTIONS_PER_HOUR 0 MAX_USER_CONNECTIONS %d PASSWORD EXPIRE NEVER", userConnections)
+	clauses := fmt.Sprintf("WITH MAX_QUERIES_PER_HOUR 0 MAX_UPDATES_PER_HOUR 0 MAX_CONNECTIONS_PER_HOUR 0 MAX_USER_CONNECTIONS %d PASSWORD EXPIRE NEVER",
+		userConnections)
 	if d.atLeast(8, 0, 19) {
 		clauses += " FAILED_LOGIN_ATTEMPTS 0 PASSWORD_LOCK_TIME 0"
 	}
@@ -48,7 +49,8 @@ func (d accountsPart) limits() string {
 // unlimited returns an SQL condition on mysql.user that holds for accounts with ha's authentication plugin
 // and without resource limits or password expiry.
 func (d accountsPart) unlimited() string {
-	return fmt.Sprintf("(plugin = %s AND max_user_connections = %d AND password_lifetime = 0 AND password_expired = 'N')", flavor.Quote(d.AuthPlugin()), userConnections)
+	return fmt.Sprintf("(plugin = %s AND max_user_connections = %d AND password_lifetime = 0 AND password_expired = 'N')",
+		flavor.Quote(d.AuthPlugin()), userConnections)
 }
 
 // hasDynamicPrivileges reports whether this version has privileges such as BACKUP_ADMIN. Older versions use SUPER.
@@ -171,9 +173,11 @@ func (d accountsPart) ReplicationAccounts(ctx context.Context, q flavor.Querier,
 	case flavor.UsableAccounts:
 		whole := "Repl_slave_priv = 'Y'"
 		if d.hasDynamicPrivileges() {
-			whole += " AND 2 = (SELECT COUNT(*) FROM mysql.global_grants g WHERE g.USER = u.User AND g.HOST = u.Host AND g.PRIV IN ('BACKUP_ADMIN', 'CONNECTION_ADMIN'))"
+			whole += " AND 2 = (SELECT COUNT(*) FROM mysql.global_grants g WHERE g.USER = u.User AND g.HOST = u.Host AND g.PRIV IN " +
+				"('BACKUP_ADMIN', 'CONNECTION_ADMIN'))"
 		}
-		query = `SELECT User FROM mysql.user u WHERE ` + isReplicationAccount + ` AND account_locked = 'N' AND ` + d.unlimited() + ` AND ` + whole + ` ORDER BY User`
+		query = `SELECT User FROM mysql.user u WHERE ` + isReplicationAccount + ` AND account_locked = 'N' AND ` + d.unlimited() +
+			` AND ` + whole + ` ORDER BY User`
 	case flavor.AccountsWithTLS:
 		query += ` AND ssl_type <> ''`
 	case flavor.AccountsWithoutTLS:
@@ -199,7 +203,8 @@ GROUP BY plugin ORDER BY plugin`)
 }
 
 func (accountsPart) PluginUsers(ctx context.Context, q flavor.Querier) (map[string]string, error) {
-	rows, err := q.Text(ctx, "SELECT plugin, MIN(CONCAT(User, '@', Host)) FROM mysql.user WHERE account_locked = 'N' AND User NOT IN ('root', 'debian-sys-maint') GROUP BY plugin")
+	rows, err := q.Text(ctx,
+		"SELECT plugin, MIN(CONCAT(User, '@', Host)) FROM mysql.user WHERE account_locked = 'N' AND User NOT IN ('root', 'debian-sys-maint') GROUP BY plugin")
 	users := make(map[string]string)
 	for _, v := range rows {
 		users[v[0]] = v[1]

@@ -61,7 +61,8 @@ func (applierPart) WorkerError(ctx context.Context, q flavor.Querier, e flavor.R
 			position++
 		}
 		var name string
-		err := q.One(ctx, []any{&name}, "SELECT COLUMN_NAME FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? AND ORDINAL_POSITION = ?", m[3], m[4], position)
+		err := q.One(ctx, []any{&name},
+			"SELECT COLUMN_NAME FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? AND ORDINAL_POSITION = ?", m[3], m[4], position)
 		if err == nil {
 			found.Text = strings.Replace(found.Text, m[0], fmt.Sprintf("Column %s of table '%s.%s'", name, m[3], m[4]), 1)
 		}
@@ -87,7 +88,9 @@ func (applierPart) ReplicationRun(ctx context.Context, q flavor.Querier) (string
 
 func (applierPart) ApplyingLong(ctx context.Context, q flavor.Querier) (bool, error) {
 	var n int
-	err := q.One(ctx, []any{&n}, "SELECT COUNT(*) FROM performance_schema.replication_applier_status_by_worker WHERE APPLYING_TRANSACTION <> '' AND APPLYING_TRANSACTION_START_APPLY_TIMESTAMP < NOW(6) - INTERVAL 1 SECOND")
+	err := q.One(ctx, []any{&n},
+		"SELECT COUNT(*) FROM performance_schema.replication_applier_status_by_worker WHERE APPLYING_TRANSACTION <> '' AND "+
+			"APPLYING_TRANSACTION_START_APPLY_TIMESTAMP < NOW(6) - INTERVAL 1 SECOND")
 	return n > 0, err
 }
 

@@ -52,8 +52,11 @@ func (binlogPart) ConfiguredRetention([]string) (time.Duration, string) { return
 
 func (d binlogPart) Compression(ctx context.Context, q flavor.Querier, user string) (c flavor.Compression, err error) {
 	var setBy string
-	err = q.One(ctx, []any{&setBy, &c.On, &c.MaxPacket}, "SELECT IF(i.VARIABLE_SOURCE = 'COMPILED' AND i.SET_USER IS NULL, ?, COALESCE(i.SET_USER, '')), g.VARIABLE_VALUE = 'ON', @@global."+d.replica+"_max_allowed_packet"+
-		" FROM performance_schema.variables_info i JOIN performance_schema.global_variables g USING (VARIABLE_NAME) WHERE VARIABLE_NAME = ?", user, compression)
+	err = q.One(ctx, []any{&setBy, &c.On, &c.MaxPacket},
+		"SELECT IF(i.VARIABLE_SOURCE = 'COMPILED' AND i.SET_USER IS NULL, ?, COALESCE(i.SET_USER, '')), g.VARIABLE_VALUE = 'ON', @@global."+
+			d.replica+"_max_allowed_packet"+
+			" FROM performance_schema.variables_info i JOIN performance_schema.global_variables g USING (VARIABLE_NAME) WHERE VARIABLE_NAME = ?",
+		user, compression)
 	c.UserSet = setBy != user
 	return c, err
 }

@@ -68,7 +68,8 @@ var hazards = map[flavor.Hazard]hazard{
  WHERE t.CONNECTION_TYPE = 'TCP/IP' AND t.PROCESSLIST_COMMAND NOT LIKE 'Binlog Dump%' AND a.ATTR_VALUE IN ('libmysql', 'MySQL Connector/J', 'MariaDB Connector/J', 'Node-MySQL-2')
  AND t.PROCESSLIST_USER IN (SELECT User FROM mysql.user WHERE plugin = 'caching_sha2_password')
  AND t.PROCESSLIST_USER NOT IN (SELECT User FROM mysql.user WHERE plugin <> 'caching_sha2_password')`,
-		"logged in without TLS: with caching_sha2_password, such logins work only while the server has the password cached. After a failover they fail, unless the client is allowed to request the server's public key"},
+		"logged in without TLS: with caching_sha2_password, such logins work only while the server has the password cached. " +
+			"After a failover they fail, unless the client is allowed to request the server's public key"},
 }
 
 func (d diagnosticsPart) FindHazard(ctx context.Context, q flavor.Querier, kind flavor.Hazard) ([]string, string, error) {
@@ -96,12 +97,14 @@ func (d diagnosticsPart) nativeLogins() hazard {
 	case d.atLeast(8, 4, 0):
 		text = "on MySQL 8.4 these accounts can log in only with mysql_native_password=ON, and on MySQL 9 not at all"
 	}
-	return hazard{"SELECT CONCAT(User, '@', Host) FROM mysql.user WHERE plugin = 'mysql_native_password' AND account_locked = 'N'", "use mysql_native_password: " + text}
+	return hazard{"SELECT CONCAT(User, '@', Host) FROM mysql.user WHERE plugin = 'mysql_native_password' AND account_locked = 'N'",
+		"use mysql_native_password: " + text}
 }
 
 // oldSemiSync finds semi-sync plugins that are installed under the names used before MySQL 8.0.26.
 func (d diagnosticsPart) oldSemiSync() hazard {
-	text := "these semi-sync plugins are installed under their old names and conflict with the current plugins, so ha starts mysqld with the old plugins disabled"
+	text := "these semi-sync plugins are installed under their old names and conflict with the current plugins, " +
+		"so ha starts mysqld with the old plugins disabled"
 	if d.atLeast(9, 0, 0) {
 		text = "these plugins are still installed, but were removed from this version of MySQL: mysqld logs an error at each start"
 	}
@@ -131,7 +134,8 @@ func (d diagnosticsPart) UnreadableTablespaces(ctx context.Context, q flavor.Que
 }
 
 func (diagnosticsPart) CertificateExpiry(ctx context.Context, q flavor.Querier) (time.Time, error) {
-	values, err := firstNames(ctx, q, "SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Ssl_server_not_after' AND VARIABLE_VALUE <> ''")
+	values, err := firstNames(ctx, q,
+		"SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Ssl_server_not_after' AND VARIABLE_VALUE <> ''")
 	if err != nil || len(values) == 0 {
 		return time.Time{}, err
 	}

@@ -26,16 +26,20 @@ func (externalPart) ActiveSources(ctx context.Context, q flavor.Querier) ([]stri
 		err := rows.Scan(&host, &port)
 		*address = net.JoinHostPort(host, port)
 		return err
-	}, "SELECT HOST, PORT FROM performance_schema.replication_connection_configuration c JOIN performance_schema.replication_connection_status s USING (CHANNEL_NAME) WHERE s.SERVICE_STATE <> 'OFF' AND HOST <> ''")
+	}, "SELECT HOST, PORT FROM performance_schema.replication_connection_configuration c JOIN "+
+		"performance_schema.replication_connection_status s USING (CHANNEL_NAME) WHERE s.SERVICE_STATE <> 'OFF' AND HOST <> ''")
 }
 
 func (externalPart) ReplicationError(ctx context.Context, q flavor.Querier) (text string, stopped bool) {
-	_ = q.One(ctx, []any{&text}, "SELECT CONCAT(LAST_ERROR_NUMBER, ' ', LAST_ERROR_MESSAGE) FROM performance_schema.replication_applier_status_by_worker WHERE LAST_ERROR_NUMBER <> 0 LIMIT 1")
+	_ = q.One(ctx, []any{&text},
+		"SELECT CONCAT(LAST_ERROR_NUMBER, ' ', LAST_ERROR_MESSAGE) FROM performance_schema.replication_applier_status_by_worker WHERE "+
+			"LAST_ERROR_NUMBER <> 0 LIMIT 1")
 	if text != "" {
 		return text, true
 	}
 	var state string
-	_ = q.One(ctx, []any{&state, &text}, "SELECT SERVICE_STATE, CONCAT(LAST_ERROR_NUMBER, ' ', LAST_ERROR_MESSAGE) FROM performance_schema.replication_connection_status LIMIT 1")
+	_ = q.One(ctx, []any{&state, &text},
+		"SELECT SERVICE_STATE, CONCAT(LAST_ERROR_NUMBER, ' ', LAST_ERROR_MESSAGE) FROM performance_schema.replication_connection_status LIMIT 1")
 	return text, state == "OFF"
 }
 
@@ -44,8 +48,10 @@ func (externalPart) RequiredAcks(ctx context.Context, q flavor.Querier) (acks, r
 	for _, word := range []string{"master", "source"} {
 		replica := map[string]string{"master": "slave", "source": "replica"}[word]
 		var a, r int
-		err := q.One(ctx, []any{&a, &r}, "SELECT COALESCE(SUM(v.VARIABLE_VALUE), 0), COALESCE((SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = ?), 0) "+
-			"FROM performance_schema.global_variables e JOIN performance_schema.global_variables v ON v.VARIABLE_NAME = ? WHERE e.VARIABLE_NAME = ? AND e.VARIABLE_VALUE = 'ON'",
+		err := q.One(ctx, []any{&a, &r},
+			"SELECT COALESCE(SUM(v.VARIABLE_VALUE), 0), COALESCE((SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = ?), 0) "+
+				"FROM performance_schema.global_variables e JOIN performance_schema.global_variables v ON v.VARIABLE_NAME = ? WHERE "+
+				"e.VARIABLE_NAME = ? AND e.VARIABLE_VALUE = 'ON'",
 			"Rpl_semi_sync_"+word+"_clients", "rpl_semi_sync_"+word+"_wait_for_"+replica+"_count", "rpl_semi_sync_"+word+"_enabled")
 		if err != nil {
 			return 0, 0, err
@@ -76,7 +82,11 @@ func (externalPart) IsReadOnly(ctx context.Context, q flavor.Querier) (is bool, 
 }
 
 func (d externalPart) ReadOnlyRules() flavor.ReadOnlyRules {
-	return flavor.ReadOnlyRules{Variable: "super_read_only", Durable: d.atLeast(8, 0, 0), Undo: "RESET PERSIST super_read_only; SET GLOBAL super_read_only=OFF, read_only=OFF"}
+	return flavor.ReadOnlyRules{
+		Variable: "super_read_only",
+		Durable:  d.atLeast(8, 0, 0),
+		Undo:     "RESET PERSIST super_read_only; SET GLOBAL super_read_only=OFF, read_only=OFF",
+	}
 }
 
 func (externalPart) ExemptAccounts(context.Context, flavor.Querier) ([]string, error) {

@@ -145,7 +145,8 @@ func (d dialect) arrivalColumns() string {
 		arrived = "GREATEST(LAST_HEARTBEAT_TIMESTAMP, LAST_QUEUED_TRANSACTION_END_QUEUE_TIMESTAMP, QUEUEING_TRANSACTION_START_QUEUE_TIMESTAMP)"
 		whole = "QUEUEING_TRANSACTION = ''"
 	}
-	return "COUNT_RECEIVED_HEARTBEATS AS beats, " + whole + " AS whole, IF(" + arrived + " = 0, NULL, TIMESTAMPDIFF(MICROSECOND, " + arrived + ", SYSDATE(6))) AS age"
+	return "COUNT_RECEIVED_HEARTBEATS AS beats, " + whole + " AS whole, IF(" + arrived + " = 0, NULL, TIMESTAMPDIFF(MICROSECOND, " +
+		arrived + ", SYSDATE(6))) AS age"
 }
 
 // maxFutureArrival is how far in the future an event's arrival time may be and still be trusted. The mysqld option
@@ -175,6 +176,7 @@ func (monitorPart) Stalls(ctx context.Context, q flavor.Querier) (flavor.Stalls,
 // DiskWasFull searches performance_schema.error_log for a "disk is full" error. The table exists from MySQL 8.0.22 on.
 func (monitorPart) DiskWasFull(ctx context.Context, q flavor.Querier, within time.Duration) (bool, error) {
 	var n int
-	err := q.One(ctx, []any{&n}, `SELECT COUNT(*) FROM performance_schema.error_log WHERE ERROR_CODE = 'MY-000035' AND LOGGED >= NOW(6) - INTERVAL ? MICROSECOND`, within.Microseconds())
+	err := q.One(ctx, []any{&n},
+		`SELECT COUNT(*) FROM performance_schema.error_log WHERE ERROR_CODE = 'MY-000035' AND LOGGED >= NOW(6) - INTERVAL ? MICROSECOND`, within.Microseconds())
 	return n > 0, err
 }

@@ -82,7 +82,8 @@ func (d dialect) inspect(ctx context.Context, q flavor.Querier, watched []string
 	for _, v := range rows {
 		d.variables[strings.ToLower(v[0])] = v[1] == "ON" || v[1] == "OFF"
 	}
-	plugins, err := flavor.Column[string](ctx, q, "SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL")
+	plugins, err := flavor.Column[string](ctx,
+		q, "SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL")
 	for _, name := range plugins {
 		d.sourcePlugin = d.sourcePlugin || strings.HasPrefix(name, "rpl_semi_sync_"+d.source)
 		d.replicaPlugin = d.replicaPlugin || strings.HasPrefix(name, "rpl_semi_sync_"+d.replica)

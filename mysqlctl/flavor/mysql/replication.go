@@ -55,7 +55,8 @@ func withTLS(options []assignment, t *flavor.TLS) []assignment {
 	if t == nil {
 		return options
 	}
-	return override(options, []assignment{{"SSL", flavor.Bit(t.Enabled)}, {"SSL_CA", flavor.Quote(t.CAFile)}, {"SSL_VERIFY_SERVER_CERT", flavor.Bit(t.VerifyName)}})
+	return override(options,
+		[]assignment{{"SSL", flavor.Bit(t.Enabled)}, {"SSL_CA", flavor.Quote(t.CAFile)}, {"SSL_VERIFY_SERVER_CERT", flavor.Bit(t.VerifyName)}})
 }
 
 // override appends more to options, and removes the earlier options of the same names.

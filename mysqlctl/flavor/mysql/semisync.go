@@ -81,7 +81,9 @@ func (d semiSyncPart) Poison(ctx context.Context, _ flavor.Querier, exec flavor.
 }
 
 func (semiSyncPart) TrackingSetup() string {
-	return flavor.SessionSetup(true) + ", SESSION session_track_gtids = OWN_GTID, SESSION session_track_system_variables = '', SESSION session_track_schema = 0, SESSION session_track_state_change = 0, SESSION session_track_transaction_info = 'OFF'"
+	return flavor.SessionSetup(true) +
+		", SESSION session_track_gtids = OWN_GTID, SESSION session_track_system_variables = '', SESSION session_track_schema = 0, " +
+		"SESSION session_track_state_change = 0, SESSION session_track_transaction_info = 'OFF'"
 }
 
 // CommitEvidence reads variables with @@global, because performance_schema.global_variables can block (see [HomeSchema]).
@@ -106,7 +108,8 @@ func (d semiSyncPart) CommitEvidence(ctx context.Context, q flavor.Querier, gtid
 		}
 		return nil
 	}, "SELECT GTID_SUBSET(?, @@global.gtid_executed), @@global."+d.semiSource()+", @@global."+d.waitCount()+
-		", VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME IN ('"+status+"', 'rpl_semi_sync_"+d.source+"_no_times')", gtid)
+		", VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME IN ('"+status+"', 'rpl_semi_sync_"+d.source+"_no_times')",
+		gtid)
 	return e, err
 }
 

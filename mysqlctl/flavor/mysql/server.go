@@ -18,7 +18,8 @@ func (serverPart) Service() string { return "mysql" }
 
 func (d serverPart) Has(f flavor.Feature) bool {
 	switch f {
-	case flavor.SeveralAcks, flavor.SwitchesEncryption, flavor.SuperReadOnly, flavor.KeepsRelayLog, flavor.OwnUUID, flavor.GTIDsInData, flavor.EmptyTransactions, flavor.SendsAnySet, flavor.LateGTIDs:
+	case flavor.SeveralAcks, flavor.SwitchesEncryption, flavor.SuperReadOnly, flavor.KeepsRelayLog, flavor.OwnUUID, flavor.GTIDsInData,
+		flavor.EmptyTransactions, flavor.SendsAnySet, flavor.LateGTIDs:
 		return true
 	case flavor.OwnCertificate, flavor.ReportsPurged:
 		return true
@@ -71,7 +72,8 @@ func (d serverPart) Name(v flavor.Variable) string {
 }
 
 func (serverPart) MinimumQuery() string {
-	return "SELECT MIN_VALUE, VARIABLE_VALUE FROM performance_schema.variables_info JOIN performance_schema.global_variables USING (VARIABLE_NAME) WHERE VARIABLE_NAME = ?"
+	return "SELECT MIN_VALUE, VARIABLE_VALUE FROM performance_schema.variables_info JOIN performance_schema.global_variables USING " +
+		"(VARIABLE_NAME) WHERE VARIABLE_NAME = ?"
 }
 
 func (serverPart) HasVariable(ctx context.Context, q flavor.Querier, name string) (bool, error) {

@@ -64,8 +64,9 @@ func (sessionsPart) Clients(ctx context.Context, q flavor.Querier, user string) 
 }
 
 func (sessionsPart) Statements(ctx context.Context, q flavor.Querier, user string) (map[uint64]string, error) {
-	sets, err := q.Sets(ctx, "SELECT 'own' AS kind, t.PROCESSLIST_ID AS id, t.PROCESSLIST_INFO AS info FROM performance_schema.threads t WHERE t.PROCESSLIST_USER = "+
-		flavor.Quote(user)+" AND "+isClient+" AND COALESCE(t.PROCESSLIST_STATE, '') NOT IN "+waitingStates)
+	sets, err := q.Sets(ctx,
+		"SELECT 'own' AS kind, t.PROCESSLIST_ID AS id, t.PROCESSLIST_INFO AS info FROM performance_schema.threads t WHERE t.PROCESSLIST_USER = "+
+			flavor.Quote(user)+" AND "+isClient+" AND COALESCE(t.PROCESSLIST_STATE, '') NOT IN "+waitingStates)
 	statements := make(map[uint64]string)
 	for _, r := range sets["own"] {
 		statements[uint64(flavor.Number(r["id"]))] = r["info"]

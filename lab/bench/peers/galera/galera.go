@@ -67,7 +67,8 @@ func start(ctx context.Context, c *bare.Cluster, base string, settings bare.Sett
 		}
 	}
 	first := c.Servers[0]
-	if err := errors.Join(sandbox.CopyData(template, first.Data()), os.WriteFile(filepath.Join(c.Dir, "wsrep_sst_position"), []byte(noTransfer), 0o700)); err != nil {
+	if err := errors.Join(sandbox.CopyData(template, first.Data()),
+		os.WriteFile(filepath.Join(c.Dir, "wsrep_sst_position"), []byte(noTransfer), 0o700)); err != nil {
 		return err
 	}
 	if err := join(ctx, first, 1, "--wsrep-new-cluster"); err != nil {

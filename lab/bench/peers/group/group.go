@@ -65,7 +65,14 @@ func (g *Group) start(ctx context.Context, base string, settings bare.Settings) 
 		ips, seeds = append(ips, ip), append(seeds, fmt.Sprintf("127.0.0.1:%d", port+i)) // Group Replication accepts only an interface's address
 	}
 	for i, ip := range ips {
-		s := &bare.Server{Name: fmt.Sprintf("g%d", i+1), Mysqld: mysqld, Dir: filepath.Join(g.dir, fmt.Sprintf("g%d", i+1)), IP: ip, ID: i + 1, Settings: settings}
+		s := &bare.Server{
+			Name:     fmt.Sprintf("g%d", i+1),
+			Mysqld:   mysqld,
+			Dir:      filepath.Join(g.dir, fmt.Sprintf("g%d", i+1)),
+			IP:       ip,
+			ID:       i + 1,
+			Settings: settings,
+		}
 		s.Options = append([]string{"--super-read-only=ON", "--report-host=" + ip, "--plugin-load-add=group_replication.so",
 			"--loose-group-replication-group-name=" + name, "--loose-group-replication-start-on-boot=OFF",
 			"--loose-group-replication-local-address=" + seeds[i], "--loose-group-replication-group-seeds=" + strings.Join(seeds, ","),

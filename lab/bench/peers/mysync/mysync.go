@@ -61,7 +61,8 @@ func New(ctx context.Context, base, program, zkServer string) (*Cluster, error) 
 }
 
 func (c *Cluster) start(ctx context.Context, base, zkServer string) error {
-	if err := c.Servers[0].Exec(ctx, "CREATE USER "+account+"@'%' IDENTIFIED BY '"+account+"'", "GRANT ALL ON *.* TO "+account+"@'%' WITH GRANT OPTION"); err != nil {
+	if err := c.Servers[0].Exec(ctx,
+		"CREATE USER "+account+"@'%' IDENTIFIED BY '"+account+"'", "GRANT ALL ON *.* TO "+account+"@'%' WITH GRANT OPTION"); err != nil {
 		return err
 	}
 	zooKeeper, err := c.startZooKeeper(ctx, base, zkServer)

@@ -23,9 +23,17 @@ func (c *Cluster) configure(s *bare.Server, zooKeeper string) error {
 		"resetupfile": filepath.Join(dir, "resetup"), "maintenancefile": filepath.Join(dir, "maintenance"),
 		"zookeeper": map[string]any{"hostname": s.IP, "namespace": "/bench", "hosts": []string{zooKeeper}, "session_timeout": "1s",
 			"random_host_provider": map[string]any{"retry_jitter": "100ms"}},
-		"mysql": map[string]any{"user": account, "password": account, "replication_user": "repl", "replication_password": "repl",
-			"replication_connect_retry": 1, "replication_heartbeat_period": 1, "pid_file": filepath.Join(s.Dir, "pid"), "error_log": filepath.Join(s.Dir, "log.err"),
-			"data_dir": "/"}, // mysync checks that this mount point is writable
+		"mysql": map[string]any{
+			"user":                         account,
+			"password":                     account,
+			"replication_user":             "repl",
+			"replication_password":         "repl",
+			"replication_connect_retry":    1,
+			"replication_heartbeat_period": 1,
+			"pid_file":                     filepath.Join(s.Dir, "pid"),
+			"error_log":                    filepath.Join(s.Dir, "log.err"),
+			"data_dir":                     "/",
+		}, // mysync checks that this mount point is writable
 		"critical_disk_usage": 100,
 		"semi_sync":           true,
 		"failover":            true, "failover_delay": "0s", "failover_cooldown": "0s",

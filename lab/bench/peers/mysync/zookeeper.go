@@ -26,7 +26,8 @@ func (c *Cluster) startZooKeeper(ctx context.Context, base, zkServer string) (st
 		return "", err
 	}
 	// In production ZooKeeper has its own disk; here it must not slow the servers' disk.
-	settings := fmt.Sprintf("dataDir=%s\nclientPortAddress=%s\nclientPort=2181\ntickTime=100\nforceSync=no\nadmin.enableServer=false\n", filepath.Join(dir, "data"), ip)
+	settings := fmt.Sprintf("dataDir=%s\nclientPortAddress=%s\nclientPort=2181\ntickTime=100\nforceSync=no\nadmin.enableServer=false\n",
+		filepath.Join(dir, "data"), ip)
 	file := filepath.Join(dir, "zoo.cfg")
 	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
 		return "", err

@@ -61,7 +61,8 @@ func New(ctx context.Context, base, program string) (*Cluster, error) {
 
 func (c *Cluster) start(ctx context.Context, program string) error {
 	c.client = filepath.Join(filepath.Dir(program), "xenoncli")
-	if err := c.Servers[0].Exec(ctx, "CREATE USER "+account+"@'%' IDENTIFIED BY '"+account+"'", "GRANT ALL ON *.* TO "+account+"@'%' WITH GRANT OPTION"); err != nil {
+	if err := c.Servers[0].Exec(ctx,
+		"CREATE USER "+account+"@'%' IDENTIFIED BY '"+account+"'", "GRANT ALL ON *.* TO "+account+"@'%' WITH GRANT OPTION"); err != nil {
 		return err
 	}
 	var all []string
@@ -133,7 +134,8 @@ func (c *Cluster) AwaitHealthy(ctx context.Context) (primary *bare.Server, err e
 			return err
 		}
 		for _, s := range c.Servers {
-			if said, err := c.ask(ctx, s, "raft", "status"); err != nil || !strings.Contains(said, fmt.Sprintf("%q:%q", "leader", net.JoinHostPort(primary.IP, port))) {
+			if said, err := c.ask(ctx, s, "raft", "status"); err != nil ||
+				!strings.Contains(said, fmt.Sprintf("%q:%q", "leader", net.JoinHostPort(primary.IP, port))) {
 				return errors.Join(fmt.Errorf("%s is writable, but %s reports %s", primary.Name, s.Name, said), err)
 			}
 		}
