@@ -65,13 +65,13 @@ var mutants = []mutant{
 	{"a token is not synced", "node/lease/token.go", "func (f osTokenFile) Datasync() error { ", "func (f osTokenFile) Datasync() error { if FAULT { return nil }; ", oldToken},
 	{"an old order runs", "node/executor.go", "case verdict == lease.Stale:", "case verdict == lease.Stale && !FAULT:", `has answered the old order`},
 	{"a lease is not stored", "node/lease/lease.go", "	if !l.writing.TryLock() {", "	if FAULT || !l.writing.TryLock() {", longOutage + "|" + needlessStop},
-	{"a lease lasts twice as long", "node/lease/lease.go", "	l.epoch, l.deadline = epoch, sentAt+d\n", "	if FAULT { d *= 2 }\n	l.epoch, l.deadline = epoch, sentAt+d\n",
+	{"a lease lasts twice as long", "node/lease/lease.go", "	l.deadline = sentAt + d\n", "	if FAULT { d *= 2 }\n	l.deadline = sentAt + d\n",
 		`still writable after its lease`},
 	{"the fence shuts mysqld down", "node/supervisor/kill.go", "	return sendKill(ctx, s.md)\n",
 		"	if FAULT { _ = s.md.Stop(ctx) }\n	return sendKill(ctx, s.md)\n", lostRows},
 	{"a server that is stuck in its crash is left alone", "node/supervisor/kill.go", "if s.md.Process.Crashing() && !s.md", "if !FAULT && s.md.Process.Crashing() && !s.md", noRecovery},
-	{"a seal reports only executed rows", "node/seal.go", "	a.Executed, a.Received, a.ServerUUID, a.Running = pos.Executed, pos.Received,",
-		"	if FAULT { pos.Received = pos.Executed }\n	a.Executed, a.Received, a.ServerUUID, a.Running = pos.Executed, pos.Received,", lostRows + "|" + noRecovery},
+	{"a seal reports only executed rows", "node/seal.go", "	a.Received = pos.Received\n",
+		"	if FAULT { pos.Received = pos.Executed }\n	a.Received = pos.Received\n", lostRows + "|" + noRecovery},
 	{"an order to acknowledge is inverted", "node/orders.go", "e.followInOrder(ctx, src, o.Ack)", "e.followInOrder(ctx, src, o.Ack != FAULT)", noRecovery},
 
 	// Past faults, with the commit that fixed them.

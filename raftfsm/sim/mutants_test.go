@@ -49,7 +49,7 @@ var ruleMutants = []mutant{
 	// R12, final position.
 	{name: "a final position while writable", agents: "final-while-writable", profile: "stopped"},
 	{name: "a final position is not required", profile: "stopped", changes: []change{{"failover_catchup.go", "byAckers.Union(*d.s.Final)", "byAckers"}}},
-	{name: "a final position is not withdrawn", profile: "stopped", changes: []change{{"machine.go", "s.Request, s.Final = nil, nil", "s.Request = nil"}}},
+	{name: "a final position is not withdrawn", profile: "stopped", changes: []change{{"machine.go", "	s.Request = nil\n	s.Final = nil\n", "	s.Request = nil\n"}}},
 	// Identities.
 	{name: "an order to replicate holds for other data", changes: []change{{"planner.go", "o.UUID = n.Report.ServerUUID", ""}}},
 	{name: "a cloned identity is admitted", profile: cloneProfile, changes: []change{sharedIdentities}},
@@ -67,7 +67,7 @@ var ruleMutants = []mutant{
 	{name: "committed target not closed", profile: "double", changes: []change{ // the previous epoch is closed instead, until the new one has settled
 		{"state.go", "type State struct {", "type State struct {\n	Before *State `json:\"-\"`\n"},
 		{"machine.go", "	if n := len(s.History); n > 0 {\n		s.History[n-1].Why", "	if b := *s.State; s.Before == nil {\n		s.Before = &b\n	}\n	if n := len(s.History); n > 0 {\n		s.History[n-1].Why"},
-		{"machine.go", "	s.Phase, s.PhaseIndex, s.Why, s.Cause = PhaseSettled, index, \"\", \"\"\n	return", "	s.Phase, s.PhaseIndex, s.Why, s.Cause = PhaseSettled, index, \"\", \"\"\n	s.Before = nil\n	return"},
+		{"machine.go", "		return \"nothing to settle\"\n	}\n", "		return \"nothing to settle\"\n	}\n	s.Before = nil\n"},
 		{"decide.go", "	case s.Phase == PhaseRevoke:\n", "	case s.Phase == PhaseRevoke:\n		if b := s.Before; b != nil && b.Primary != \"\" {\n			s.Primary, s.PrimaryUUID, s.Ackers, s.K = b.Primary, b.PrimaryUUID, b.Ackers, b.K\n		}\n"},
 	}},
 	{name: "A' and k' recorded after opening", profile: "double", changes: []change{ // k' = 1 is recorded until the ackers are counted
