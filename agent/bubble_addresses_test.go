@@ -48,7 +48,7 @@ func (b *bubble) allReachable() (bool, string) {
 		return false, seen
 	}
 	for _, h := range b.hosts {
-		for _, m := range h.conn.State().Members {
+		for _, m := range h.conn.CachedState().Members {
 			if p, _ := h.conn.Gossip().Peer(string(m.ID)); m.ID != h.env.ID && (!p.Alive || time.Since(p.Since) < 6*time.Second) {
 				return false, h.name + " has no steady gossip with " + m.Name
 			}

@@ -21,7 +21,7 @@ func TestBubbleChangeIsUndoneAtOnce(t *testing.T) {
 			b.dataHost(hostIP(1) + ":8801").start()
 		}
 		b.within(time.Minute, "the cluster has formed", func() (bool, string) {
-			s := b.hosts[0].env.Cluster.State()
+			s := b.hosts[0].env.Cluster.CachedState()
 			return len(s.Ackers) == 2 && s.At(raftfsm.LevelCurrent), string(s.Phase)
 		})
 		time.Sleep(10 * time.Second)

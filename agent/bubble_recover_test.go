@@ -80,7 +80,7 @@ func TestBubbleRecover(t *testing.T) {
 				back := b.now()
 				time.Sleep(10 * time.Second)
 				for _, h := range lost {
-					if coded.Word(h.err) != coded.CodeLeftBehind || !errors.Is(h.err, raftnode.ErrGivenUp) {
+					if coded.CodeOf(h.err) != coded.CodeLeftBehind || !errors.Is(h.err, raftnode.ErrGivenUp) {
 						t.Errorf("%s ended: %v", h.name, h.err)
 					}
 					if h.db != nil && h.writable() {

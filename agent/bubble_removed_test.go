@@ -71,10 +71,10 @@ func TestBubbleTwoHostsLeft(t *testing.T) {
 			b.t.Fatal(err)
 		}
 		b.within(time.Minute, "the switchover is done", func() (bool, string) {
-			o, err := n1.conn.Outcome(n1.conn.State(), "", url.Values{"index": {fmt.Sprint(begun.Index)}})
+			o, err := n1.conn.Outcome(n1.conn.CachedState(), "", url.Values{"index": {fmt.Sprint(begun.Index)}})
 			return o.OK, fmt.Sprint(o, err)
 		})
-		if gap, epoch := b.longestGap(began), n2.conn.State().Epoch; gap > time.Second || epoch != before.Epoch+1 {
+		if gap, epoch := b.longestGap(began), n2.conn.CachedState().Epoch; gap > time.Second || epoch != before.Epoch+1 {
 			b.t.Errorf("clients waited for %v, and epoch %d became %d", gap, before.Epoch, epoch)
 		}
 		n1.kill()

@@ -29,7 +29,7 @@ func TestBubbleRestoredHostJoinsNoCluster(t *testing.T) {
 		if !isClosed(h.done) {
 			t.Fatalf("it runs, in cluster %q", h.conn.ClusterID())
 		}
-		if coded.Word(h.err) != coded.CodeClusterLives {
+		if coded.CodeOf(h.err) != coded.CodeClusterLives {
 			t.Errorf("it ended with %v", h.err)
 		}
 	})

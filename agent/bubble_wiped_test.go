@@ -89,7 +89,7 @@ func TestBubbleMemberRefusesToBootstrap(t *testing.T) {
 		n1.start()
 		n1.join()
 		var e *coded.Error
-		if !errors.As(n1.err, &e) || e.Word != coded.CodeClusterLives || e.ExitCode() != coded.ExitRefused {
+		if !errors.As(n1.err, &e) || e.Code != coded.CodeClusterLives || e.ExitCode() != coded.ExitRefused {
 			t.Fatalf("ended with %v", n1.err)
 		}
 		if s := b.hosts[1].conn.FSM.State(); s.Cluster != was {

@@ -275,7 +275,7 @@ func indexOf(agents []*runningAgent, name string) int {
 func refused(t *testing.T, err error, code int, word string, says ...string) {
 	t.Helper()
 	var e *coded.Error
-	if !errors.As(err, &e) || e.ExitCode() != code || e.Word != word {
+	if !errors.As(err, &e) || e.ExitCode() != code || e.Code != word {
 		t.Fatalf("got %#v (%v), want exit code %d and %q", err, err, code, word)
 	}
 	for _, s := range says {

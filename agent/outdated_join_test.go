@@ -28,7 +28,7 @@ func TestOutdatedJoin(t *testing.T) {
 			cfg.Join, cfg.Zone = []string{other.cfg.Listen}, "announced"
 			second = mustStart(t, cfg)
 			eventually(t, 15*time.Second, "n2 announces itself", func() (bool, string) {
-				members := first.conn.State().Members
+				members := first.conn.CachedState().Members
 				return slices.ContainsFunc(members, func(m raftfsm.Member) bool { return m.Zone == cfg.Zone }), fmt.Sprint(members)
 			})
 			second.halt(t)

@@ -95,7 +95,7 @@ func TestRaftDiskReadOnly(t *testing.T) {
 	clear := func(err error) {
 		t.Helper()
 		var e *coded.Error
-		if !errors.As(err, &e) || e.Code != coded.ExitFailed || e.Word != coded.CodeRaftDisk || e.Hint == "" || !strings.Contains(e.Error(), "mysqld") {
+		if !errors.As(err, &e) || e.Exit != coded.ExitFailed || e.Code != coded.CodeRaftDisk || e.Hint == "" || !strings.Contains(e.Error(), "mysqld") {
 			t.Errorf("ended with %v", err)
 		}
 	}

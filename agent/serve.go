@@ -145,12 +145,12 @@ func (a *Agent) nodeConfig() node.Config {
 		MayRestart: a.early.restart.MayRestart, BeginShutdown: a.early.restart.BeginShutdown,
 		HangUp: func() { localdb.CloseConnections(env) },
 		MayRelaxOrder: func(order raftfsm.Token, sourceUUID string) bool {
-			s := a.conn.State()
+			s := a.conn.CachedState()
 			return raftfsm.MayRelaxOrder(&s, order, sourceUUID)
 		},
 		PrimaryReport: a.conn.PrimaryReport,
 		AwaitsLease: func() bool {
-			s := a.conn.State()
+			s := a.conn.CachedState()
 			stillPrimary := s.Primary == env.ID && s.Phase == raftfsm.PhaseSettled
 			return stillPrimary && a.run.KeepsCrashing() && a.run.Uptime() < s.Policy.Lease
 		},
@@ -159,7 +159,7 @@ func (a *Agent) nodeConfig() node.Config {
 			return len(servers) == 1 && servers[0].ID == string(env.ID)
 		},
 		Alone: func() bool {
-			s := a.conn.State()
+			s := a.conn.CachedState()
 			data := s.DataMembers()
 			return len(data) == 1 && data[0].ID == env.ID && len(s.LogMembers()) == 1
 		}}

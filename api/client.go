@@ -105,7 +105,7 @@ func (c *Client) Post(ctx context.Context, path string, in, out any) error {
 				return json.Unmarshal(a.body, out)
 			case ctx.Err() != nil && len(failures) == 0 && noQuorum == nil:
 				return coded.Timeout("%s: %w", addr, ctx.Err())
-			case errors.As(a.err, &own) && own.Code == coded.ExitNoQuorum:
+			case errors.As(a.err, &own) && own.Exit == coded.ExitNoQuorum:
 				noQuorum = own
 			case own != nil:
 				return own
@@ -156,7 +156,7 @@ func WriteJSON(w http.ResponseWriter, v any) {
 func WriteError(w http.ResponseWriter, err error) {
 	e := coded.From(err)
 	status := http.StatusInternalServerError
-	switch e.Code {
+	switch e.Exit {
 	case coded.ExitUsage:
 		status = http.StatusBadRequest
 	case coded.ExitRefused, coded.ExitBusy:
@@ -174,7 +174,7 @@ func WriteError(w http.ResponseWriter, err error) {
 // ReadError decodes an error written by [WriteError]. It returns nil for any other body.
 func ReadError(body []byte) *coded.Error {
 	var e coded.Error
-	if json.Unmarshal(body, &e) == nil && e.Code != 0 && e.Msg != "" {
+	if json.Unmarshal(body, &e) == nil && e.Exit != 0 && e.Msg != "" {
 		return &e
 	}
 	return nil

@@ -109,7 +109,7 @@ func TestErrorCrossesTheWire(t *testing.T) {
 	c := api.Client{HTTP: wire.HTTPClient(identity(t, "one")), Addrs: []string{addr}}
 	_, err := c.Get(t.Context(), api.PathStatus, &struct{}{})
 	var e *coded.Error
-	if !errors.As(err, &e) || e.Code != coded.ExitNoQuorum || e.Hint != "start n2" || e.Error() != "no majority" {
+	if !errors.As(err, &e) || e.Exit != coded.ExitNoQuorum || e.Hint != "start n2" || e.Error() != "no majority" {
 		t.Errorf("%#v", err)
 	}
 }

@@ -75,7 +75,7 @@ func TestDeleteWithTwoClusters(t *testing.T) {
 	for named, want := range map[string]string{"": all, "unknown": all, "c": strings.TrimPrefix(all, "1 "), "x": "1 2 x-2", "x-1": "1 2 x-2"} {
 		dir := Dir(writeBackups(t, strings.Fields(all)...))
 		_, err := Delete(t.Context(), dir, 1, named)
-		if (coded.Word(err) == coded.CodeNoBackup) != (want == all) || errors.Is(err, ErrWhichCluster) != (named == "") {
+		if (coded.CodeOf(err) == coded.CodeNoBackup) != (want == all) || errors.Is(err, ErrWhichCluster) != (named == "") {
 			t.Errorf("%q: %v", named, err)
 		}
 		if left, err := dir.Backups(t.Context()); err != nil || names(left) != want {

@@ -71,7 +71,7 @@ func TestChoose(t *testing.T) {
 			var e *coded.Error
 			switch {
 			case errors.As(err, &e):
-				if got := e.Word + " " + e.Error(); len(c.want) == 2 || !strings.Contains(got, c.want) {
+				if got := e.Code + " " + e.Error(); len(c.want) == 2 || !strings.Contains(got, c.want) {
 					t.Errorf("refused with %q, want %s", got, c.want)
 				}
 			case donor.Name != c.want || why == "":

@@ -85,7 +85,7 @@ func TestStaleArchiveDoesNotHideADamagedEnd(t *testing.T) {
 	headerOnlyPiece(t, live, 1, 0, 100, 10, 20, now.Add(-time.Hour))
 	must(t, os.Truncate(headerOnlyPiece(t, live, 1, 100, 200, 20, 30, now), 20))
 	r := Restore{From: storing(t, backupAt(15, now.Add(-2*time.Hour)), stale), ToEnd: true}
-	if err := r.choose(t.Context()); coded.Word(err) != coded.CodeBadLog || !strings.Contains(err.Error(), live) {
+	if err := r.choose(t.Context()); coded.CodeOf(err) != coded.CodeBadLog || !strings.Contains(err.Error(), live) {
 		t.Errorf("the plan reaches %s: %v", r.chosen.Set, err)
 	}
 }

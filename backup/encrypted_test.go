@@ -57,7 +57,7 @@ func TestEncryptedServer(t *testing.T) {
 	}
 
 	fresh := Restore{Server: mysqltest.WithKeyring(t, filepath.Join(t.TempDir(), "empty")), StartTimeout: time.Minute, Backup: path}
-	if _, err := fresh.Run(ctx, quiet); coded.Word(err) != coded.CodeKeyring {
+	if _, err := fresh.Run(ctx, quiet); coded.CodeOf(err) != coded.CodeKeyring {
 		t.Errorf("a restore without the key: %v", err)
 	}
 

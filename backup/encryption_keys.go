@@ -96,7 +96,7 @@ func aboutKeys(err error) bool {
 
 // blameKeys names the missing keys if a temporary server that was opened without them has then needed them.
 func blameKeys(m *Restored, err error) error {
-	if err == nil || len(m.MissingKeys) == 0 || coded.Word(err) != "" || !errors.Is(err, mysqlctl.ErrApplier) && !aboutKeys(err) {
+	if err == nil || len(m.MissingKeys) == 0 || coded.CodeOf(err) != "" || !errors.Is(err, mysqlctl.ErrApplier) && !aboutKeys(err) {
 		return err
 	}
 	return errors.Join(missingKeys(m, m.MissingKeys), err)

@@ -43,7 +43,7 @@ func blameLog(step plan.Step, err error) error {
 		return coded.Refused(coded.CodeLogGap, "%w", &logError{step, err})
 	case errors.Is(err, archive.ErrDamaged), errors.Is(err, binlog.ErrUnreadable):
 		return coded.Refused(coded.CodeBadLog, "%w", &logError{step, err})
-	case coded.Word(err) == coded.CodeBackupKey:
+	case coded.CodeOf(err) == coded.CodeBackupKey:
 		return err
 	}
 	return coded.Failed("download the binary logs: %w", err)

@@ -72,7 +72,7 @@ func TestRestoreFromDamagedPieces(t *testing.T) {
 	if m, err := restore(Restore{Identities: keys}); err != nil || !m.Set.Equal(after[3]) {
 		t.Fatalf("%s, %v", m.Set, err)
 	}
-	if _, err := restore(Restore{Fallback: true}); coded.Word(err) != coded.CodeBackupKey {
+	if _, err := restore(Restore{Fallback: true}); coded.CodeOf(err) != coded.CodeBackupKey {
 		t.Errorf("without the key: %v", err)
 	}
 	pieces, err := filepath.Glob(filepath.Join(logs, archive.PiecesDir, "*.piece"))
@@ -95,7 +95,7 @@ func TestRestoreFromDamagedPieces(t *testing.T) {
 		}
 		_, err = restore(Restore{Identities: keys})
 		refusal, ok := errors.AsType[*coded.Error](err)
-		if !ok || refusal.Word != tc.code || !strings.Contains(err.Error(), filepath.Base(path)) {
+		if !ok || refusal.Code != tc.code || !strings.Contains(err.Error(), filepath.Base(path)) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		until, err := ParseUntil(strings.TrimPrefix(regexp.MustCompile(`--until [^;]*`).FindString(refusal.Hint), "--until "))
@@ -141,7 +141,7 @@ func TestFallbackInALogFile(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(logs, "binlog.000001"), text, 0o600))
 	writeAgedBackup(t, dir, "1", "1", 0, func(m *xtra.Manifest) { m.Executed = head.Before })
 	r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false", DataDir: filepath.Join(t.TempDir(), "mysql")}, Backup: filepath.Join(dir, "1"), Logs: logs}
-	if _, err := r.Run(t.Context(), func(Progress) {}); coded.Word(err) != coded.CodeBadLog {
+	if _, err := r.Run(t.Context(), func(Progress) {}); coded.CodeOf(err) != coded.CodeBadLog {
 		t.Errorf("without fallback: %v", err)
 	}
 	r.Fallback = true

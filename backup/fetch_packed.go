@@ -100,7 +100,7 @@ func (t *transfer) resume(ctx context.Context, name string) (m xtra.Manifest, er
 	defer t.draft.close()
 	stop, err := t.Snapshot.hold(ctx)
 	switch {
-	case coded.Word(err) == coded.CodeBackupFailed:
+	case coded.CodeOf(err) == coded.CodeBackupFailed:
 		// A bucket has no locks, so its owner may have completed it.
 		if _, err := objects.Read(ctx, t.draft, xtra.ManifestFile); !errors.Is(err, fs.ErrNotExist) {
 			return m, ErrNothingToResume

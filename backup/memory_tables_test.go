@@ -64,7 +64,7 @@ func TestRestoreThatNeedsMemoryRows(t *testing.T) {
 
 	r := &Restore{Server: mysqltest.Config(t, t.TempDir()), StartTimeout: time.Minute, Backup: path, Logs: n.Config.DataDir, Member: true, Log: mysqltest.Logger(t)}
 	_, err := r.Run(ctx, quiet)
-	if coded.Word(err) != coded.CodeNotReached || !strings.Contains(err.Error(), "converts the MEMORY table app.renamed") {
+	if coded.CodeOf(err) != coded.CodeNotReached || !strings.Contains(err.Error(), "converts the MEMORY table app.renamed") {
 		t.Fatalf("got %v", err)
 	}
 	r.Fallback = true

@@ -490,7 +490,7 @@ func chownTo(path, name string, chown func(string, int, int) error) error {
 
 // unusable converts an error from reading a backup into an error for the operator, with a hint if it is damaged.
 func unusable(path string, err error) error {
-	if errors.Is(err, context.Canceled) || coded.Word(err) == coded.CodeBackupKey {
+	if errors.Is(err, context.Canceled) || coded.CodeOf(err) == coded.CodeBackupKey {
 		return err
 	}
 	if IsDamage(err) {

@@ -118,7 +118,7 @@ func (r *Restore) choose(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		if err = r.askPlanner(ctx, req); coded.Word(err) != coded.CodeNotReached || !time.Now().Before(deadline) {
+		if err = r.askPlanner(ctx, req); coded.CodeOf(err) != coded.CodeNotReached || !time.Now().Before(deadline) {
 			return cmp.Or(ctx.Err(), err)
 		}
 		if first {
@@ -221,7 +221,7 @@ func (r *Restore) untilUsable(ctx context.Context, attempt func() (Restored, err
 	var before error
 	for n := 1; ; n++ {
 		m, err := attempt()
-		if before != nil && coded.Word(err) == coded.CodeNoBackup {
+		if before != nil && coded.CodeOf(err) == coded.CodeNoBackup {
 			return m, before
 		}
 		if err == nil || ctx.Err() != nil || m.Where == "" || m.Socket != "" || n == maxPlans || !r.learn(err) {
@@ -240,13 +240,13 @@ func (r *Restore) learn(err error) bool {
 	case r.isTest: // a test must report damage that a restore could avoid
 		return false
 	case isLog:
-		log.step.Damage, log.step.Missing = log.Error(), coded.Word(err) == coded.CodeLogGap
-	case coded.Word(err) == coded.CodeBadBackup && (r.Backup == "" || r.Fallback):
+		log.step.Damage, log.step.Missing = log.Error(), coded.CodeOf(err) == coded.CodeLogGap
+	case coded.CodeOf(err) == coded.CodeBadBackup && (r.Backup == "" || r.Fallback):
 		r.catalog.Backups[i].Damage = strings.TrimPrefix(err.Error(), r.chosen.Backup.Where+" is damaged: ")
 		if damage, ok := errors.AsType[*pack.DamageError](err); ok {
 			r.catalog.breakChain(r.catalog.stores[r.chosen.Backup.Where], damage)
 		}
-	case r.Backup == "" && (errors.Is(err, errMixed) || coded.Word(err) == coded.CodeTooLate):
+	case r.Backup == "" && (errors.Is(err, errMixed) || coded.CodeOf(err) == coded.CodeTooLate):
 		r.catalog.Backups = slices.Delete(r.catalog.Backups, i, i+1)
 	default:
 		return false

@@ -86,7 +86,7 @@ func TestRestoreOfOtherProductIsRefused(t *testing.T) {
 		r := Restore{Server: mysqlctl.Config{Mysqld: filepath.Join(host, "mysqld"), DataDir: filepath.Join(host, "data")}, Backup: dir}
 		must(t, os.WriteFile(r.Server.Mysqld, []byte("#!/bin/sh\necho mysqld Ver "+installed+"\n"), 0o700))
 		_, err := r.Run(t.Context(), func(Progress) {})
-		if left, _ := os.ReadDir(host); coded.Word(err) != coded.CodeVersion || !strings.Contains(err.Error(), "is a backup of "+product) || len(left) != 1 {
+		if left, _ := os.ReadDir(host); coded.CodeOf(err) != coded.CodeVersion || !strings.Contains(err.Error(), "is a backup of "+product) || len(left) != 1 {
 			t.Errorf("%s on %s: %v, left %v", product, installed, err, left)
 		}
 	}

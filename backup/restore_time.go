@@ -84,7 +84,7 @@ func (r *Restore) readTimes(ctx context.Context, logs []plan.Step) (read bool) {
 }
 
 func (r *Restore) noteUnchecked(ctx context.Context, step plan.Step, err error) {
-	if ctx.Err() == nil && coded.Word(err) != coded.CodeBackupKey { // a missing key ends the restore with its own advice
+	if ctx.Err() == nil && coded.CodeOf(err) != coded.CodeBackupKey { // a missing key ends the restore with its own advice
 		r.note(fmt.Sprintf("warning: the order of the commit times in %s is not checked: %v", step.Name, err))
 	}
 }

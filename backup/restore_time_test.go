@@ -44,7 +44,7 @@ func TestRestoreWithMisdatedCommits(t *testing.T) {
 	refused := func(at time.Time, offers string) {
 		t.Helper()
 		_, err := restoreTo(at).dryRun(ctx)
-		if coded.Word(err) != coded.CodeClock || !strings.Contains(err.Error()+coded.From(err).Hint, offers+" ") {
+		if coded.CodeOf(err) != coded.CodeClock || !strings.Contains(err.Error()+coded.From(err).Hint, offers+" ") {
 			t.Fatalf("got %v, want a refusal that offers %s", err, offers)
 		}
 	}

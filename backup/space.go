@@ -20,7 +20,7 @@ func requireSpace(dir string, need int64, hint string) error {
 // watchSpace calls write, and cancels it when the free space in dir drops to the reserved minimum.
 func watchSpace(ctx context.Context, dir, hint string, write func(context.Context) error) error {
 	err := xtra.Watch(ctx, dir, write)
-	if errors.Is(err, xtra.ErrNoSpace) && coded.Word(err) == "" {
+	if errors.Is(err, xtra.ErrNoSpace) && coded.CodeOf(err) == "" {
 		return noSpace(fmt.Errorf("%w: %w", ErrStopped, err), hint)
 	}
 	return err

@@ -69,7 +69,7 @@ func TestRestoreAcrossALoad(t *testing.T) {
 		r := Restore{Backup: filepath.Join(dir, "1"), Logs: logs, Until: Until{Time: tc.until}, Fallback: tc.warned}
 		m, _, err := r.plan(t.Context())
 		if (err != nil) != tc.refused || (m.Unlogged != nil) != tc.warned ||
-			tc.refused && (coded.Word(err) != coded.CodeNotReached || !strings.Contains(err.Error(), "sql_log_bin=0")) {
+			tc.refused && (coded.CodeOf(err) != coded.CodeNotReached || !strings.Contains(err.Error(), "sql_log_bin=0")) {
 			t.Errorf("%s: %v, %v", name, m.Unlogged, err)
 		}
 	}

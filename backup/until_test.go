@@ -50,7 +50,7 @@ func TestLogsThatEndEarly(t *testing.T) {
 		r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false", DataDir: filepath.Join(t.TempDir(), "mysql")},
 			Backup: filepath.Join(dir, "1"), Logs: logs, Until: Until{Time: last.Add(89 * time.Second)}}
 		_, err := r.Run(t.Context(), func(Progress) {})
-		if coded.Word(err) != coded.CodeNotReached || !strings.Contains(err.Error(), last.UTC().Format(time.RFC3339Nano)+", which is 1m29s before") {
+		if coded.CodeOf(err) != coded.CodeNotReached || !strings.Contains(err.Error(), last.UTC().Format(time.RFC3339Nano)+", which is 1m29s before") {
 			t.Errorf("packed %v: %v", packed, err)
 		}
 	}
@@ -78,7 +78,7 @@ func TestUntilAfterTheLastCommitOfAnIdleCluster(t *testing.T) {
 		r := Restore{Server: mysqlctl.Config{Mysqld: "/bin/false", DataDir: filepath.Join(t.TempDir(), "mysql")},
 			Backup: filepath.Join(dir, "1"), Logs: logs, Until: Until{Time: until}}
 		_, err = r.Run(t.Context(), func(Progress) {})
-		if opened := strings.Contains(err.Error(), "start a temporary mysqld"); opened != (tc.refusal == "") || !opened && coded.Word(err) != tc.refusal {
+		if opened := strings.Contains(err.Error(), "start a temporary mysqld"); opened != (tc.refusal == "") || !opened && coded.CodeOf(err) != tc.refusal {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -93,7 +93,7 @@ func TestBackupThatTheLogsDoNotFollow(t *testing.T) {
 	writeAgedBackup(t, dir, "old", "1", 0, func(m *xtra.Manifest) { m.Copied = last.Add(-time.Hour) })
 	writeAgedBackup(t, dir, "new", "1", 0, func(m *xtra.Manifest) { m.Executed, m.Copied = set, last.Add(-time.Minute) })
 	r := Restore{From: Locations{Stores: []Store{Dir(dir)}}, Logs: logs, Until: Until{Time: last.Add(-30 * time.Minute)}}
-	if err := r.choose(t.Context()); coded.Word(err) != coded.CodeLogGap || !strings.Contains(err.Error(), "begins after") {
+	if err := r.choose(t.Context()); coded.CodeOf(err) != coded.CodeLogGap || !strings.Contains(err.Error(), "begins after") {
 		t.Error(err)
 	}
 }
@@ -114,7 +114,7 @@ func TestEveryRestoreStopsAtTheReserve(t *testing.T) {
 			r.Opened = func(Restored) error { return nil }
 		}
 		_, err := run(r, t.Context(), func(Progress) {})
-		if left, _ := filepath.Glob(data + ".*"); coded.Word(err) != "HA-NO-SPACE" || !errors.Is(err, ErrStopped) || len(left) > 0 {
+		if left, _ := filepath.Glob(data + ".*"); coded.CodeOf(err) != "HA-NO-SPACE" || !errors.Is(err, ErrStopped) || len(left) > 0 {
 			t.Errorf("%s left %v: %v", name, left, err)
 		}
 	}

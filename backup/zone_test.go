@@ -53,7 +53,7 @@ func TestRestoreInAnotherZone(t *testing.T) {
 			}
 			r.Replace = func(ClusterRecord, Store, xtra.Manifest) ([]raftfsm.SharedRecord, error) { return nil, nil }
 			err = r.checkZone(t.Context(), m, zone(c.host))
-			if refused := err != nil && coded.Word(err) == coded.CodeSettingsDiffer; refused != c.differs {
+			if refused := err != nil && coded.CodeOf(err) == coded.CodeSettingsDiffer; refused != c.differs {
 				t.Errorf("a replacement: %v", err)
 			}
 		})

@@ -184,7 +184,7 @@ const archivedWithin = time.Hour
 // searchArchives searches the archives, and then a server for the transactions that are not archived yet.
 func searchArchives(c *cli.Context, logs []search.Source, f *search.Filter, report func(search.Progress)) (search.Result, error) {
 	result, err := search.Archives(c.Context, logs, f, report)
-	if coded.Word(err) == coded.CodeBackupKey {
+	if coded.CodeOf(err) == coded.CodeBackupKey {
 		e := coded.From(err)
 		return result, e.WithHint("%s; a search with --live needs no key", e.Hint)
 	}

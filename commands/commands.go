@@ -162,8 +162,8 @@ func printError(w io.Writer, err error, code int) {
 		return
 	}
 	word := ""
-	if e.Word != "" {
-		word = " [" + e.Word + "]"
+	if e.Code != "" {
+		word = " [" + e.Code + "]"
 	}
 	if code != coded.ExitInterrupted || !errors.Is(err, context.Canceled) {
 		fmt.Fprintln(w, withProgram(err.Error())+word)
@@ -183,5 +183,5 @@ func withProgram(msg string) string {
 
 // reportedError returns the error for a failure that an agent reported in the fields of its reply.
 func reportedError(exit int, code, text, hint string) error {
-	return &coded.Error{Code: exit, Word: code, Msg: text, Hint: hint}
+	return &coded.Error{Exit: exit, Code: code, Msg: text, Hint: hint}
 }

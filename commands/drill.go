@@ -220,7 +220,7 @@ func (d *drill) run(ctx context.Context, from, to string) error {
 	var last error // why the last attempt to switch back failed
 	for {
 		err := d.awaitFit(ctx, from, to)
-		moved := coded.Word(err) == coded.CodeOtherPrimary // another node became the primary, so stop trying to switch back
+		moved := coded.CodeOf(err) == coded.CodeOtherPrimary // another node became the primary, so stop trying to switch back
 		if err == nil {
 			err = d.change(ctx, to, from)
 		}

@@ -91,7 +91,7 @@ func (f *eventFollower) next(ctx context.Context) (api.Events, error) {
 	switch {
 	case err == nil:
 		return e, nil
-	case errors.As(err, &own) && (own.Code == coded.ExitRefused || own.Code == coded.ExitUsage):
+	case errors.As(err, &own) && (own.Exit == coded.ExitRefused || own.Exit == coded.ExitUsage):
 		return e, err
 	case !f.lost && !errors.Is(context.Cause(ctx), context.Canceled):
 		f.lost = true

@@ -124,7 +124,7 @@ func awaitMysqld(ctx context.Context, own *api.Client, ask api.AskMysqld, prog *
 			begun, last = true, d
 			prog.update(d.Doing)
 		case last.Started && ctx.Err() != nil:
-		case !begun || errors.As(err, &refused) && refused.Code != coded.ExitUnreachable && refused.Code != coded.ExitTimeout:
+		case !begun || errors.As(err, &refused) && refused.Exit != coded.ExitUnreachable && refused.Exit != coded.ExitTimeout:
 			return d, err
 		}
 		if !wait.Sleep(ctx, mysqldEvery) {

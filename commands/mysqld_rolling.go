@@ -202,7 +202,7 @@ func watchRolling(ctx context.Context, c *cli.Context, client *api.Client, r api
 		return printResult(c, r, "the rolling restart is complete; "+r.Primary+" is the primary\n")
 	case r.Error != nil:
 		err = reportedError(coded.ExitFailed,
-			cmp.Or(r.Error.Word, coded.CodeRollingStopped), "the rolling restart stopped without finishing "+left+": "+r.Error.Msg,
+			cmp.Or(r.Error.Code, coded.CodeRollingStopped), "the rolling restart stopped without finishing "+left+": "+r.Error.Msg,
 			cmp.Or(r.Error.Hint, "Correct the cause, then continue with `ha mysqld restart --pending`."))
 	default:
 		err = coded.Failed("the rolling restart was cancelled without finishing %s", left)

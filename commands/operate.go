@@ -182,7 +182,7 @@ func (o *operation) await(ctx context.Context, client *api.Client, b api.Begun, 
 			actx, cancel := context.WithTimeout(ctx, pollTimeout)
 			_, err := o.begin(actx, client, false)
 			cancel()
-			if e, ok := errors.AsType[*coded.Error](err); ok && e.Code == coded.ExitRefused {
+			if e, ok := errors.AsType[*coded.Error](err); ok && e.Exit == coded.ExitRefused {
 				return out, err
 			}
 		}
@@ -222,7 +222,7 @@ func (o *operation) answer(c *cli.Context, b api.Begun, out api.Outcome) error {
 // interrupt, the error adds that the agents may be running the operation anyway.
 func (o *operation) unknown(ctx context.Context, err error) error {
 	var own *coded.Error
-	if ctx.Err() == nil && (!errors.As(err, &own) || own.Code != coded.ExitTimeout) {
+	if ctx.Err() == nil && (!errors.As(err, &own) || own.Exit != coded.ExitTimeout) {
 		return err
 	}
 	return o.stillRunning(err)

@@ -26,7 +26,7 @@ func TestRestoreForNewClusterWithBootstrapExpect(t *testing.T) {
 	if err := run(); coded.ExitCode(err) != coded.ExitUsage || !strings.Contains(err.Error(), "join") {
 		t.Errorf("without --found: %v", err)
 	}
-	if err := run("--found"); coded.Word(err) != coded.CodeBadBackup { // the restore gets as far as reading the backup
+	if err := run("--found"); coded.CodeOf(err) != coded.CodeBadBackup { // the restore gets as far as reading the backup
 		t.Errorf("with --found: %v", err)
 	}
 }

@@ -146,7 +146,7 @@ func setupRestore(c *cli.Context, prog *progress) (restore *setup.Restore, err e
 		Replace: c.Bool("replace"),
 		Choose: func(ctx context.Context, cfg config.Config) (chosen string, err error) {
 			_, err = run(ctx, cfg, func(p backup.Plan) error { chosen = p.Backup; return nil })
-			if chosen != "" && coded.Word(err) == coded.CodeNotEmpty { // the setup empties the directory first
+			if chosen != "" && coded.CodeOf(err) == coded.CodeNotEmpty { // the setup empties the directory first
 				err = nil
 			}
 			return chosen, err

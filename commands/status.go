@@ -76,7 +76,7 @@ func showStatus(c *cli.Context, cluster locate.Cluster) error {
 // withLocalServer adds what happens to commits to the error that no agent answers.
 func withLocalServer(c *cli.Context, err error) error {
 	silent, ok := errors.AsType[*coded.Error](err)
-	if !ok || silent.Code != coded.ExitUnreachable {
+	if !ok || silent.Exit != coded.ExitUnreachable {
 		return err
 	}
 	commits := ""
@@ -104,7 +104,7 @@ func watch(ctx context.Context, w, faults io.Writer, show func(context.Context, 
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			if usage, ok := errors.AsType[*coded.Error](err); ok && usage.Code == coded.ExitUsage {
+			if usage, ok := errors.AsType[*coded.Error](err); ok && usage.Exit == coded.ExitUsage {
 				return err
 			}
 			if faults == nil {

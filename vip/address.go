@@ -52,7 +52,7 @@ func problem(code, hint, format string, args ...any) *coded.Error {
 	e := coded.Coded(code, format, args...)
 	e.Hint = hint
 	if code == coded.CodeVIPInUse {
-		e.Code = coded.ExitRefused
+		e.Exit = coded.ExitRefused
 	}
 	return e
 }

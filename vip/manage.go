@@ -83,7 +83,7 @@ func (a *address) status() Status {
 	case a.conflict != nil:
 		s.Code, s.Problem = coded.CodeVIPDuplicate, fmt.Sprintf("the host %s also uses the address %s and is not a member of the cluster", a.conflict, a.Addr)
 	case a.failed != nil:
-		s.Code, s.Problem = cmp.Or(coded.Word(a.failed), coded.CodeVIPFailed), fmt.Sprintf("%s on %s: %s", a.Addr, a.link.name, a.failed)
+		s.Code, s.Problem = cmp.Or(coded.CodeOf(a.failed), coded.CodeVIPFailed), fmt.Sprintf("%s on %s: %s", a.Addr, a.link.name, a.failed)
 	}
 	return s
 }

@@ -518,7 +518,7 @@ func TestOpenRefuses(t *testing.T) {
 		got := ""
 		var e *coded.Error
 		if errors.As(err, &e) {
-			got = e.Word
+			got = e.Code
 			t.Log(err)
 		} else if err == nil {
 			got = m.Status()[0].Interface
@@ -539,7 +539,7 @@ func TestOpenWithoutIPv6(t *testing.T) {
 		for _, addr := range []netip.Addr{vip4, vip6} {
 			m, err := Open(Config{Addresses: []Address{{Addr: addr, Interface: cable, Role: Primary}}})
 			var e *coded.Error
-			if refused := errors.As(err, &e) && e.Word == coded.CodeVIPInterface && e.Hint != ""; refused != (off && addr.Is6()) || err != nil && !refused {
+			if refused := errors.As(err, &e) && e.Code == coded.CodeVIPInterface && e.Hint != ""; refused != (off && addr.Is6()) || err != nil && !refused {
 				t.Errorf("IPv6 off: %v, %s: %v", off, addr, err)
 			}
 			if err == nil {
@@ -561,7 +561,7 @@ func TestOpenWithoutCapabilities(t *testing.T) {
 			must(t, unix.Capset(&hdr, &data[0]))
 			_, err := Open(Config{Addresses: []Address{{Addr: vip4, Role: Primary}}})
 			var e *coded.Error
-			if !errors.As(err, &e) || e.Word != coded.CodeVIPCapability {
+			if !errors.As(err, &e) || e.Code != coded.CodeVIPCapability {
 				t.Errorf("%v", err)
 			}
 		})

@@ -53,7 +53,7 @@ func OpenWitness(env *component.Env, sourceTLS SourceTLS) (component.Component, 
 	cfg.Host = env.Config.MySQL.Host
 	cfg.Port = env.Config.MySQL.Port
 	cfg.ServerID = env.ServerID
-	cfg.Held = func() gtid.Set { return heldByAll(env.Cluster.State()) }
+	cfg.Held = func() gtid.Set { return heldByAll(env.Cluster.CachedState()) }
 	l, err := agentlog.Open(cfg)
 	if err != nil {
 		return nil, nil, coded.Failed("open the witness log in %s: %w", cfg.Dir, err)
@@ -80,7 +80,7 @@ func Attach(env *component.Env, md *mysqld.Server, usedID func() uint32, sourceT
 	var slow Slow
 	s, err := New(Config{Mysqld: md, Log: cfg, KeepsCrashing: env.KeepsCrashing,
 		Wanted: func() bool {
-			s := env.Cluster.State()
+			s := env.Cluster.CachedState()
 			if s.External != nil && s.External.Receiver == env.ID {
 				return false // an external source expects acknowledgements from mysqld itself
 			}
@@ -88,16 +88,16 @@ func Attach(env *component.Env, md *mysqld.Server, usedID func() uint32, sourceT
 			return by == raftfsm.AcksByAgent || by == raftfsm.AcksByAuto && slow.Observe(time.Now(), md.Monitor.SyncTime())
 		},
 		Dismissed: func() bool {
-			s, n := env.Cluster.State(), env.Node()
+			s, n := env.Cluster.CachedState(), env.Node()
 			return n != nil && s.Dismissed(env.ID, n.Report().Token)
 		},
 		Throttle: func() raftfsm.Throttle {
-			s := env.Cluster.State()
+			s := env.Cluster.CachedState()
 			return s.Throttling(env.ID)
 		},
-		PrimaryChanges: func() bool { return env.Cluster.State().Phase != raftfsm.PhaseSettled },
+		PrimaryChanges: func() bool { return env.Cluster.CachedState().Phase != raftfsm.PhaseSettled },
 		Account: func() (user, password string) {
-			s := env.Cluster.State()
+			s := env.Cluster.CachedState()
 			m, _ := s.Member(env.ID)
 			return m.ReplicationUser(), m.ReplicationPassword
 		},
@@ -118,7 +118,7 @@ func logConfig(env *component.Env, sourceTLS SourceTLS) (agentlog.Config, error)
 		Network: env.Network,
 		// The log's synced position is kept twice: data_dir survives a reboot, and runtime_dir a restore of data_dir.
 		Marks:    []string{env.Config.DataDir, env.Config.RuntimeDir},
-		Password: func(user string) (string, bool) { return replicaPassword(env.Cluster.State(), user) }}, nil
+		Password: func(user string) (string, bool) { return replicaPassword(env.Cluster.CachedState(), user) }}, nil
 }
 
 // heldByAll returns the transactions that every host with a mysqld is known to have.

@@ -33,7 +33,7 @@ func (svc *Service) checkAccess(ctx context.Context) {
 	var checked time.Time
 	worked := time.Now()
 	for ; ctx.Err() == nil && svc.admin != nil; _ = wait.Idle(ctx, time.Second) {
-		s, failure := svc.Cluster.State(), svc.archiveFailure()
+		s, failure := svc.Cluster.CachedState(), svc.archiveFailure()
 		if failure == "" {
 			worked = time.Now()
 		}

@@ -179,7 +179,7 @@ func (svc *Service) AwaitArchived(ctx context.Context, set gtid.Set) {
 // Holders lists the archives that may still need this server's binary logs. Every member keeps what the cluster's
 // store lacks, because it may be given the duty.
 func (svc *Service) Holders() (out []purge.Holder) {
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	if svc.own.Load() == nil && svc.Config.Archive.Dir != "" && !svc.noArchive.Load() { // not started yet
 		out = append(out, purge.Holder{Name: "the archive", Archive: true})
 	}

@@ -10,7 +10,7 @@ import (
 
 type clusterWithoutSettings struct{ component.Cluster }
 
-func (clusterWithoutSettings) State() raftfsm.State { return raftfsm.State{} }
+func (clusterWithoutSettings) CachedState() raftfsm.State { return raftfsm.State{} }
 
 func TestArchiveThatIsNotOpenHoldsAllLogs(t *testing.T) {
 	svc := New(&component.Env{Config: &config.Config{Archive: config.Archive{Dir: t.TempDir()}}, Cluster: clusterWithoutSettings{}}, nil, nil, nil, nil)

@@ -29,7 +29,7 @@ var errAhead = errors.New("the store is ahead of the cluster")
 // keepRecording writes the cluster's record to the stores. A restore takes it as a sign of life.
 func (j *job) keepRecording(ctx context.Context) {
 	for ctx.Err() == nil {
-		recorded := j.Cluster.State()
+		recorded := j.Cluster.CachedState()
 		for i, store := range slices.Backward(j.stores) {
 			err := j.record(ctx, store)
 			if err != nil { // the schedule and the archive report an unusable store
@@ -86,7 +86,7 @@ func (j *job) record(ctx context.Context, store backup.Store) error {
 	if err != nil && j.point != nil { // someone may have emptied the store
 		j.point.refresh()
 	}
-	s := j.Cluster.State()
+	s := j.Cluster.CachedState()
 	if !j.compared.Load() && !s.Continues(old.Mark) {
 		j.ahead.Store(&old.Mark)
 		return errAhead

@@ -215,7 +215,7 @@ func (svc *Service) askMembers(ctx context.Context, s *raftfsm.State, p probe) (
 		_, err := rpc.Call[struct{}](ctx, svc.Streams, m.Address, api.PathBackupCheck, p)
 		return err
 	}) {
-		if coded.Word(err) == coded.CodeBackupFailed && !members[i].Follower {
+		if coded.CodeOf(err) == coded.CodeBackupFailed && !members[i].Follower {
 			return nil, err
 		}
 		if err != nil {

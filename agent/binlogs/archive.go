@@ -72,13 +72,15 @@ func (svc *Archiver) Run(ctx context.Context) {
 
 func (svc *Archiver) archiveConfig(dir, spool string) archive.Config {
 	c := svc.to.Config
-	fitness := localFitness(svc.Cluster.State, svc.LastReport, func(m raftfsm.Member) *raftfsm.Report { return reportOf(context.Background(), svc.HTTP, m) })
+	fitness := localFitness(svc.Cluster.CachedState, svc.LastReport, func(m raftfsm.Member) *raftfsm.Report { return reportOf(context.Background(), svc.HTTP, m) })
 	origins := logOrigins{dir: dir, self: svc.ID}
 	cfg := archive.Config{Dir: dir, Spool: spool, Line: svc.to.Stored.Running, Temporary: svc.to.Work != "", Start: svc.start, Safe: svc.safe,
 		Source: fitSource{Source: svc.admin.Binlogs, dir: cmp.Or(c.Archive.Dir, c.Backup.Place()), fitness: fitness},
 		Fill:   otherLogs{svc.Env, svc.admin.Monitor, origins}.fill, Recipients: c.Backup.Recipients, Interval: c.Archive.Every(), Log: svc.Log,
-		Primary:  func(ctx context.Context) *raftfsm.Report { return primaryReport(ctx, svc.HTTP, svc.Cluster.State()) },
-		Unlogged: func() time.Time { return origins.lastUnlogged(svc.Cluster.State()) }}
+		Primary: func(ctx context.Context) *raftfsm.Report {
+			return primaryReport(ctx, svc.HTTP, svc.Cluster.CachedState())
+		},
+		Unlogged: func() time.Time { return origins.lastUnlogged(svc.Cluster.CachedState()) }}
 	if store := svc.to.Store; store != nil {
 		cfg.BucketReady = svc.to.Ready
 		cfg.Bucket = func(id string) *archive.Stored { return store.Logs(id, "") }
@@ -115,7 +117,7 @@ func (svc *Archiver) Location() (dir, id string) {
 
 // Source returns the report of the server whose transactions the archive should have, or nil.
 func (svc *Archiver) Source(ctx context.Context) *raftfsm.Report {
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	if s.External == nil {
 		return primaryReport(ctx, svc.HTTP, s)
 	}

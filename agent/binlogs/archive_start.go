@@ -26,7 +26,7 @@ func (svc *Archiver) dirs(ctx context.Context) (dir, spool string, err error) {
 
 // continues reports whether the archive of an earlier release belongs to the current history.
 func (svc *Archiver) continues(end archive.Log, reset string) (bool, error) {
-	s, r := svc.Cluster.State(), svc.LastReport()
+	s, r := svc.Cluster.CachedState(), svc.LastReport()
 	if len(s.Histories) > 0 || s.Break != nil && s.Break.Reset != reset {
 		return false, nil
 	}
@@ -69,7 +69,7 @@ func (svc *Archiver) start(ctx context.Context, purged gtid.Set) (gtid.Set, erro
 	if !settled {
 		return set, archive.ErrNotYet
 	}
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	for _, m := range s.DataMembers() {
 		set = set.Intersect(s.Checkpoint(m.ID))
 	}
@@ -83,7 +83,7 @@ func (svc *Archiver) start(ctx context.Context, purged gtid.Set) (gtid.Set, erro
 // last such load, so there may have been others since that end.
 func (svc *Archiver) coverUnwatched(ctx context.Context, c *plan.Contents) error {
 	end, _ := plan.RecoveryPoint(c, svc.to.Stored.Running.Current().ID)
-	last := time.UnixMilli(svc.Cluster.State().UnloggedAt)
+	last := time.UnixMilli(svc.Cluster.CachedState().UnloggedAt)
 	if end.IsZero() || !last.After(end) {
 		return nil
 	}

@@ -84,7 +84,7 @@ type fixedState struct {
 	state *raftfsm.State
 }
 
-func (c fixedState) State() raftfsm.State                    { return *c.state }
+func (c fixedState) CachedState() raftfsm.State              { return *c.state }
 func (c fixedState) Watch() (raftfsm.State, <-chan struct{}) { return *c.state, nil }
 
 type reportingNode struct{ component.Node }

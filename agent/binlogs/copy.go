@@ -68,7 +68,7 @@ func (svc *copyService) send(ctx context.Context, w http.ResponseWriter, ask api
 func (svc *copyService) check(ctx context.Context, ask api.AskBinlogCopy) error {
 	ctx, cancel := context.WithTimeout(ctx, local.AskTimeout)
 	defer cancel()
-	fitness := localFitness(svc.Cluster.State, svc.LastReport, func(m raftfsm.Member) *raftfsm.Report { return reportOf(ctx, svc.HTTP, m) })
+	fitness := localFitness(svc.Cluster.CachedState, svc.LastReport, func(m raftfsm.Member) *raftfsm.Report { return reportOf(ctx, svc.HTTP, m) })
 	if no := fitness(raftfsm.UseArchive); no.Code != "" {
 		return coded.Refused(no.Code, "%s", no.Text)
 	}
@@ -92,7 +92,7 @@ type otherLogs struct {
 // fill implements archive.Config.Fill. Members are asked in random order, so that one whose copy breaks off is not
 // chosen at every attempt.
 func (o otherLogs) fill(ctx context.Context, have, upTo gtid.Set, each func(binlog.Event) error) error {
-	s := o.env.Cluster.State()
+	s := o.env.Cluster.CachedState()
 	members := raftfsm.ArchiveSources(&s, o.monitor.Flavor().Has(flavor.EmptyTransactions))
 	refusals := errors.New("no other member sends them")
 	for _, i := range rand.Perm(len(members)) {

@@ -17,7 +17,7 @@ func NewPurger(env *component.Env, logs *mysqlctl.Binlogs, archives func() []pur
 	if logs == nil {
 		return nil
 	}
-	holders := func() []purge.Holder { return append(holdersOf(env.Cluster.State(), env.ID), archives()...) }
+	holders := func() []purge.Holder { return append(holdersOf(env.Cluster.CachedState(), env.ID), archives()...) }
 	return &purger{purge.New(purge.Config{Server: logs, Holders: holders, Clock: clock,
 		RecordEvent: env.Cluster.Record, HandsOff: env.InMaintenance, Log: env.Log})}
 }

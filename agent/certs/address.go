@@ -101,7 +101,7 @@ type namingMonitor struct {
 func (m namingMonitor) Status(ctx context.Context) (mysqlctl.Status, error) {
 	st, err := m.Monitor.Status(ctx)
 	if err == nil && st.Replica != nil && !m.certs.Names.Empty() {
-		s := m.certs.Cluster.State()
+		s := m.certs.Cluster.CachedState()
 		st.Replica.SourceHost = m.certs.sourceHost(&s, st.Replica)
 	}
 	return st, err

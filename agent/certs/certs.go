@@ -145,7 +145,7 @@ func (t *Service) readLocal(ctx context.Context) (ok bool) {
 			}
 		}
 	}
-	s := t.Cluster.State()
+	s := t.Cluster.CachedState()
 	self, _ := s.Member(t.ID)
 	trust := certsOf(self, c)
 	t.mu.Lock()
@@ -169,7 +169,7 @@ func (t *Service) refreshLocal(ctx context.Context) {
 // refreshPeers refreshes the other members' certificates.
 func (t *Service) refreshPeers(ctx context.Context) {
 	for {
-		if s := t.Cluster.State(); s.At(levelTrust) {
+		if s := t.Cluster.CachedState(); s.At(levelTrust) {
 			for _, m := range s.LogMembers() {
 				if m.ID == t.ID {
 					continue
@@ -324,7 +324,7 @@ func (t *Service) checkSource(ctx context.Context, s *raftfsm.State) []raftfsm.P
 	}
 	trust, why, err := t.trustFor(ctx, s, p.MySQLHost, p.MySQLPort)
 	if e := (*coded.Error)(nil); errors.As(err, &e) {
-		code := e.Word
+		code := e.Code
 		if code == coded.CodeNoTLS { // the source's own agent reports the missing TLS
 			code = coded.CodeSourceUnverified
 		}

@@ -33,7 +33,7 @@ func TestJudge(t *testing.T) {
 		how, why, err := c.is.trustUnder(c.policy, "n1")
 		word := ""
 		if e, ok := err.(*coded.Error); ok { //nolint:errorlint // judge does not wrap its errors
-			word = e.Word
+			word = e.Code
 		}
 		if how != c.how || why != c.why || word != c.word || (err == nil) != (word == "") {
 			t.Errorf("%q, %+v: %+v %q %v", c.policy, c.is, how, why, err)

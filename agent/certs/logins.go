@@ -45,7 +45,7 @@ func (l logins) after(now time.Time, err error) logins {
 func (t *Service) visitAckers(ctx context.Context) {
 	all := map[raftfsm.NodeID]logins{}
 	for wait.Idle(ctx, peerInterval) == nil {
-		s := t.Cluster.State()
+		s := t.Cluster.CachedState()
 		self, _ := s.Member(t.ID)
 		var found []raftfsm.Problem
 		for _, m := range s.DataMembers() {

@@ -35,7 +35,7 @@ type verified struct {
 
 // Follow starts replication from src, with the TLS options that verify src's certificate.
 func (v verified) Follow(ctx context.Context, src mysqlctl.Source, ack bool) error {
-	if s := v.Cluster.State(); s.At(levelTrust) && !v.verifiesExternal(ctx, &s, src) {
+	if s := v.Cluster.CachedState(); s.At(levelTrust) && !v.verifiesExternal(ctx, &s, src) {
 		trust, _, err := v.certs.trustFor(ctx, &s, src.Host, src.Port)
 		if err != nil {
 			return component.WithCodeInText(err)
@@ -95,7 +95,7 @@ func (v verified) stopIfCertsChanged(ctx context.Context, s *raftfsm.State, src 
 
 // Clone clones from a verified donor.
 func (v verified) Clone(ctx context.Context, donor mysqlctl.Source, dir string, limit int64, progress func(mysqlctl.CloneProgress)) error {
-	if s := v.Cluster.State(); v.admin != nil && s.At(levelTrust) {
+	if s := v.Cluster.CachedState(); v.admin != nil && s.At(levelTrust) {
 		trust, why, err := v.certs.trustForDonor(ctx, &s, donor.Host, donor.Port)
 		if err != nil {
 			return component.WithCodeInText(err)

@@ -12,7 +12,7 @@ import (
 
 // SourceTLS returns the TLS configuration with which this node verifies a replication source.
 func (t *Service) SourceTLS(ctx context.Context, host string, port int) (*tls.Config, error) {
-	s := t.Cluster.State()
+	s := t.Cluster.CachedState()
 	trust, _, err := t.trustFor(ctx, &s, host, port)
 	if err != nil {
 		return nil, err
@@ -23,7 +23,7 @@ func (t *Service) SourceTLS(ctx context.Context, host string, port int) (*tls.Co
 // WitnessTLS returns the TLS configuration with which a witness verifies a source. If the source's agent does not answer, the
 // certificates from its last answer are used.
 func (t *Service) WitnessTLS(ctx context.Context, host string, port int) (*tls.Config, error) {
-	s := t.Cluster.State()
+	s := t.Cluster.CachedState()
 	i := memberAt(&s, host, port)
 	if i < 0 {
 		return nil, fmt.Errorf("%s:%d is not a member of the cluster", host, port)

@@ -82,7 +82,7 @@ func (svc *Service) watch(ctx context.Context) {
 	}
 }
 
-func (svc *Service) single() bool { return len(svc.env.Cluster.State().Members) == 1 }
+func (svc *Service) single() bool { return len(svc.env.Cluster.CachedState().Members) == 1 }
 
 // look reads this host's clock, and returns what is known about all clocks.
 func (svc *Service) look() (record, []memberClock) {

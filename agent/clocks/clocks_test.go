@@ -26,8 +26,8 @@ type cluster struct {
 	members []raftfsm.Member
 }
 
-func (c *cluster) State() raftfsm.State      { return raftfsm.State{Members: c.members} }
-func (c *cluster) Leader() (id, addr string) { return "", "" }
+func (c *cluster) CachedState() raftfsm.State { return raftfsm.State{Members: c.members} }
+func (c *cluster) Leader() (id, addr string)  { return "", "" }
 
 // host has a clock that a test can set.
 type host struct {

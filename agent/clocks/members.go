@@ -36,7 +36,7 @@ func (m memberClock) ahead(now reading) time.Duration {
 func (svc *Service) askMembers(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	members := svc.env.Cluster.State().Members
+	members := svc.env.Cluster.CachedState().Members
 	clocks := make([]memberClock, len(members))
 	var wg sync.WaitGroup
 	for i, m := range members {

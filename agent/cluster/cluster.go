@@ -111,8 +111,8 @@ func (cn *Conn) Run(ctx context.Context) error {
 	return nil
 }
 
-// State returns this node's copy of the replicated state.
-func (cn *Conn) State() raftfsm.State { return cn.FSM.State() }
+// CachedState returns this node's copy of the replicated state, which may be out of date.
+func (cn *Conn) CachedState() raftfsm.State { return cn.FSM.State() }
 
 // Watch returns the state and a channel that is closed when it changes.
 func (cn *Conn) Watch() (raftfsm.State, <-chan struct{}) { return cn.FSM.Watch() }
@@ -121,7 +121,7 @@ func (cn *Conn) Watch() (raftfsm.State, <-chan struct{}) { return cn.FSM.Watch()
 func (cn *Conn) Gossip() *gossip.Gossip { return cn.gossip.Load() }
 
 // ClusterID returns the cluster's ID, or "" before this node has joined one.
-func (cn *Conn) ClusterID() string { return cn.State().Cluster }
+func (cn *Conn) ClusterID() string { return cn.CachedState().Cluster }
 
 // Leader returns the Raft leader's ID and its agent's address. Both are empty if none is known.
 func (cn *Conn) Leader() (id, addr string) {
@@ -158,7 +158,7 @@ func (cn *Conn) RaftServers() []raftfsm.RaftServer {
 func (cn *Conn) Peers() []string {
 	var out []string
 	seen := map[string]bool{cn.Config.Advertise: true}
-	for _, m := range cn.State().Members {
+	for _, m := range cn.CachedState().Members {
 		if addr, ok := cn.addressOf(string(m.ID)); ok && !seen[addr] {
 			seen[addr] = true
 			out = append(out, addr)

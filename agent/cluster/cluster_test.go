@@ -72,8 +72,8 @@ func TestStoreErrorsHaveCodeAndFix(t *testing.T) {
 		DataDirError("lock", syscall.ENOSPC):                   coded.CodeRaftDisk,
 		DataDirError("lock", syscall.EROFS):                    coded.CodeRaftDisk,
 	} {
-		if got := coded.From(err); got.Word != want || got.Hint == "" {
-			t.Errorf("%v: got %s with the hint %q, want %s", err, got.Word, got.Hint, want)
+		if got := coded.From(err); got.Code != want || got.Hint == "" {
+			t.Errorf("%v: got %s with the hint %q, want %s", err, got.Code, got.Hint, want)
 		}
 	}
 }

@@ -128,7 +128,7 @@ func (cn *Conn) coordinatorState(ctx context.Context) (raftfsm.State, error) {
 	case "":
 		return raftfsm.State{}, coordinator.ErrNoCoordinator
 	case string(cn.ID):
-		return withoutSecrets(cn.State()), nil
+		return withoutSecrets(cn.CachedState()), nil
 	default:
 		self, err := rpc.Call[api.Self](ctx, cn.HTTP, addr, api.PathSelf, nil)
 		if err == nil && self.Leader != self.Node {

@@ -78,7 +78,7 @@ func (cn *Conn) handleReportRequest(context.Context, struct{}) (struct{}, error)
 
 // PrimaryReport asks the primary's agent for its last report. It returns nil if there is no answer.
 func (cn *Conn) PrimaryReport(ctx context.Context) *raftfsm.Report {
-	s := cn.State()
+	s := cn.CachedState()
 	primary, ok := s.Member(s.Primary)
 	if !ok {
 		return nil

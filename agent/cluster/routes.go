@@ -148,7 +148,7 @@ func serveQuery[Out any](cn *Conn, own func(s raftfsm.State, doing string, q url
 			}
 			doing = "the coordinator does not answer"
 		}
-		out, err := own(cn.State(), doing, r.URL.Query())
+		out, err := own(cn.CachedState(), doing, r.URL.Query())
 		rpc.Reply(w, out, err)
 	}
 }
@@ -171,6 +171,6 @@ func (cn *Conn) rebuilds(w http.ResponseWriter, r *http.Request) {
 		}
 		doing = "the coordinator does not answer"
 	}
-	s := cn.State()
+	s := cn.CachedState()
 	rpc.Reply(w, status.RebuildsOf(&s, &raftfsm.View{}, doing, cn.Config.Name, time.Now()), nil)
 }

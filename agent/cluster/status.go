@@ -31,7 +31,7 @@ func (cn *Conn) Status(ctx context.Context) api.Status {
 // Self returns what this agent knows without asking others. It contains no secrets.
 func (cn *Conn) Self(context.Context) (api.Self, error) {
 	leader, _ := cn.Raft.Leader()
-	self := api.Self{Node: cn.ID, Name: cn.Config.Name, Leader: raftfsm.NodeID(leader), State: withoutSecrets(cn.State()), Raft: cn.apiServers()}
+	self := api.Self{Node: cn.ID, Name: cn.Config.Name, Leader: raftfsm.NodeID(leader), State: withoutSecrets(cn.CachedState()), Raft: cn.apiServers()}
 	if n := cn.Node(); n != nil {
 		if r := n.Report(); r.Informed() {
 			r.Level = raftfsm.LevelCurrent

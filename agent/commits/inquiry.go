@@ -137,7 +137,7 @@ type holding struct {
 // tailHolder names a replica that may have more of the former primary's transactions than has, or returns "". A replica
 // that the failover did not seal could apply them, follow the new primary, and be promoted next.
 func (svc *Service) tailHolder(way succession, has gtid.Set) string {
-	s := svc.env.Cluster.State()
+	s := svc.env.Cluster.CachedState()
 	return cmp.Or(rpc.FanOut(s.DataMembers(), func(m raftfsm.Member) string {
 		if m.ID == way.node || m.ID == svc.env.ID {
 			return ""

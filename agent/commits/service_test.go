@@ -31,8 +31,8 @@ type host struct {
 	now raftfsm.State
 }
 
-func (h *host) State() raftfsm.State   { return h.now }
-func (h *host) Report() raftfsm.Report { return raftfsm.Report{LeaseEpoch: h.now.Epoch} }
+func (h *host) CachedState() raftfsm.State { return h.now }
+func (h *host) Report() raftfsm.Report     { return raftfsm.Report{LeaseEpoch: h.now.Epoch} }
 
 func newHost(t *testing.T, id raftfsm.NodeID, n *mysqltest.Node) *host {
 	h := new(host)

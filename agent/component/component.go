@@ -57,8 +57,8 @@ type MysqldWorker interface {
 type Cluster interface {
 	// ClusterID returns the cluster's ID, or "" until this node has joined.
 	ClusterID() string
-	// State returns this node's copy of the replicated state.
-	State() raftfsm.State
+	// CachedState returns this node's copy of the replicated state, which may be out of date.
+	CachedState() raftfsm.State
 	// LatestState returns the coordinator's copy, without passwords. This node's copy can be a second older, or
 	// much older if the node is cut off.
 	LatestState(ctx context.Context) (raftfsm.State, error)

@@ -96,7 +96,7 @@ func (e *Env) MysqldRuns() bool {
 
 // Fitness checks whether this node's data are fit for the given use, according to the node's last report.
 func (e *Env) Fitness(use raftfsm.Use) raftfsm.Refusal {
-	s := e.Cluster.State() // read the state first, so that the GTID set it records for this node is not newer than the report
+	s := e.Cluster.CachedState() // read the state first, so that the GTID set it records for this node is not newer than the report
 	r := e.LastReport()
 	return raftfsm.OwnFitness(&s, &r, use)
 }
@@ -105,7 +105,7 @@ func (e *Env) Fitness(use raftfsm.Use) raftfsm.Refusal {
 // true, it stays so until the maintenance ends, although a promotion may count the node in its ack set as a precaution.
 // The exception is a failover while the node is still in that set, which may need its seal.
 func (e *Env) InMaintenance() bool {
-	s := e.Cluster.State()
+	s := e.Cluster.CachedState()
 	if m, _ := s.Member(e.ID); m.Maintained() && s.IsAcker(e.ID) {
 		return e.handsOff.Load() && s.Phase != raftfsm.PhaseRevoke
 	}
@@ -127,7 +127,7 @@ func (e *Env) ServerID() uint32 { return host.ServerID(e.Config, string(e.ID)) }
 // WithCodeInText puts an error's code and hint into its text, for callers that pass on only the text.
 func WithCodeInText(e error) error {
 	if e, ok := e.(*coded.Error); ok { //nolint:errorlint // a wrapped error must stay as it is
-		return fmt.Errorf("%s: %w: %s", e.Word, e, e.Hint)
+		return fmt.Errorf("%s: %w: %s", e.Code, e, e.Hint)
 	}
 	return e
 }

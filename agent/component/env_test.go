@@ -12,7 +12,7 @@ type fixedCluster struct {
 	state raftfsm.State
 }
 
-func (c *fixedCluster) State() raftfsm.State { return c.state }
+func (c *fixedCluster) CachedState() raftfsm.State { return c.state }
 
 func TestInMaintenance(t *testing.T) {
 	cluster := &fixedCluster{}

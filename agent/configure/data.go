@@ -71,7 +71,7 @@ func (o *options) writeDataOptions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s := o.svc.Cluster.State(); s.SharedRecord(dataOptionsKey).Text == string(text) {
+	if s := o.svc.Cluster.CachedState(); s.SharedRecord(dataOptionsKey).Text == string(text) {
 		return nil
 	}
 	return o.svc.Cluster.WriteSharedRecord(ctx, dataOptionsKey, func(string) (string, error) { return string(text), nil })

@@ -122,7 +122,7 @@ func (p proposal) newOptions() []string {
 // a member refuses.
 func (svc *Service) askMembers(ctx context.Context, p proposal) (checked []raftfsm.NodeID, err error) {
 	var mu sync.Mutex
-	members := svc.Cluster.State().Members
+	members := svc.Cluster.CachedState().Members
 	results := rpc.FanOut(members, func(m raftfsm.Member) error {
 		byMysqld, err := rpc.CallWithin[bool](ctx, api.SettingsTimeout, svc.HTTP, m.Address, api.PathSettingsCheck, p)
 		if byMysqld {
@@ -203,7 +203,7 @@ func (svc *Service) check(ctx context.Context, p proposal) (byMysqld bool, err e
 
 // hosts asks the members for their values, once they have applied a revision.
 func (svc *Service) hosts(ctx context.Context, revision int64, timeout time.Duration) []api.HostSettings {
-	hosts := rpc.FanOut(svc.Cluster.State().Members, func(m raftfsm.Member) api.HostSettings {
+	hosts := rpc.FanOut(svc.Cluster.CachedState().Members, func(m raftfsm.Member) api.HostSettings {
 		h, err := rpc.CallWithin[api.HostSettings](ctx, timeout, svc.HTTP, m.Address, api.PathHostSettings, revision)
 		h.Node = m.Name
 		if err != nil {

@@ -63,7 +63,7 @@ func (svc *Service) Run(ctx context.Context) error {
 func (svc *Service) refresh() settings.Section {
 	svc.refreshing.Lock()
 	defer svc.refreshing.Unlock()
-	s, old := svc.Cluster.State(), svc.current.Load()
+	s, old := svc.Cluster.CachedState(), svc.current.Load()
 	text := s.SharedRecord(settings.Key(settings.Hosts)).Text
 	if s.Cluster == "" || s.Cluster+text == svc.seen || text == "" && old.Revision() == 0 {
 		return old.Section

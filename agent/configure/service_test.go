@@ -22,7 +22,7 @@ type fixedCluster struct {
 	state raftfsm.State
 }
 
-func (c fixedCluster) State() raftfsm.State { return c.state }
+func (c fixedCluster) CachedState() raftfsm.State { return c.state }
 
 func withSecret(dir, secret string) *Service {
 	env := &component.Env{Config: &config.Config{DataDir: dir}, Log: slog.New(slog.DiscardHandler)}

@@ -84,7 +84,7 @@ func (o *options) Start(ctx context.Context) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	defer wait.Signal(o.started)
-	o.adoptDataOptions(o.svc.Cluster.State())
+	o.adoptDataOptions(o.svc.Cluster.CachedState())
 	if err := o.accept(mysqlctl.CheckMemory); err != nil { // the start checks the rest
 		return err
 	}
@@ -123,7 +123,7 @@ func (o *options) Initialize(ctx context.Context) error {
 	defer cancel()
 	s, err := o.svc.Cluster.LatestState(asking) // a new member may still be reading the Raft log
 	if err != nil {
-		s = o.svc.Cluster.State()
+		s = o.svc.Cluster.CachedState()
 	}
 	o.mu.Lock()
 	o.adoptDataOptions(s)

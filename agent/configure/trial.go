@@ -31,7 +31,7 @@ func (svc *Service) tryOnReplica(ctx context.Context, p proposal, running []raft
 		return nil
 	}
 	p.Try = true
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	for _, m := range trialOrder(&s) {
 		if !slices.Contains(running, m.ID) {
 			continue

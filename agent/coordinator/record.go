@@ -110,7 +110,7 @@ func (no refusalError) withAdvice() error {
 	e := coded.Refused(no.Code, "%s", no.Text)
 	switch no.Code {
 	case coded.CodeInProgress, coded.CodeNotSettled, coded.CodeDonorBusy, coded.CodeRebuilding:
-		e.Code = coded.ExitBusy
+		e.Exit = coded.ExitBusy
 	}
 	if advice := codes.Do(no.Code, ""); advice != "" {
 		e = e.WithHint("%s", advice)

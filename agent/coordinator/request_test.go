@@ -221,7 +221,7 @@ func end(t *testing.T, c *Coordinator, b api.Begun) api.Outcome {
 func wantCode(t *testing.T, err error, exit int, word string) {
 	t.Helper()
 	var e *coded.Error
-	if !errors.As(err, &e) || e.Code != exit || e.Word != word {
+	if !errors.As(err, &e) || e.Exit != exit || e.Code != word {
 		t.Errorf("%v, want exit code %d %s", err, exit, word)
 	}
 }

@@ -222,7 +222,7 @@ func (c *cutoverCheck) compareSettings(now, next external.Profile, name string, 
 func (c *cutoverCheck) awaitAckers(ctx context.Context, dryRun bool) (string, error) {
 	defer c.setCheck("")
 	for until := time.Now().Add(ackerWait); ; {
-		s := c.Cluster.State()
+		s := c.Cluster.CachedState()
 		var ready, others []string
 		attached := c.Node().Report().Attached
 		for _, m := range s.DataMembers() {

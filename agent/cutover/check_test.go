@@ -26,7 +26,7 @@ type fixedCluster struct {
 	state raftfsm.State
 }
 
-func (c fixedCluster) State() raftfsm.State { return c.state }
+func (c fixedCluster) CachedState() raftfsm.State { return c.state }
 
 func TestMayCutOver(t *testing.T) {
 	type replica = raftfsm.ReplicaReport

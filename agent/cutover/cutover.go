@@ -152,7 +152,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 		defer cancel()
 		return svc.handBack(ctx, ask)
 	}
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	o := s.External
 	switch {
 	case o == nil:
@@ -240,7 +240,7 @@ func (svc *Service) quickChecks(ctx context.Context, o *raftfsm.ExternalSource, 
 	if err != nil {
 		return nil, err
 	}
-	if s := svc.Cluster.State(); f != nil {
+	if s := svc.Cluster.CachedState(); f != nil {
 		if err := svc.mayClose(ctx, f, &s); err != nil {
 			return nil, err
 		}
@@ -256,7 +256,7 @@ func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.ExternalSour
 	if _, err := svc.quickChecks(ctx, o, f, ask); err != nil {
 		return err
 	}
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	switch {
 	case !svc.clientWaiting():
 		return coded.Timeout("the cutover was canceled because the `ha cutover` command is no longer connected").WithHint("nothing has changed: run it again")
@@ -421,7 +421,7 @@ func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gt
 		if err == nil {
 			break
 		}
-		if e, ok := errors.AsType[*coded.Error](err); ok && off && e.Word == coded.CodeBehind {
+		if e, ok := errors.AsType[*coded.Error](err); ok && off && e.Code == coded.CodeBehind {
 			return done, err
 		}
 		if time.Now().After(until) || wait.For(ctx, recordPause) != nil {
@@ -433,7 +433,7 @@ func (svc *Service) recordCutover(ctx context.Context, done api.Cutover, last gt
 		}
 	}
 	for until := time.Now().Add(writableTimeout); time.Now().Before(until); {
-		if s := svc.Cluster.State(); s.Primary != "" && svc.serves(&s) {
+		if s := svc.Cluster.CachedState(); s.Primary != "" && svc.serves(&s) {
 			done.Primary, done.ClosedMS = s.Name(s.Primary), time.Since(began).Milliseconds()
 			return done, nil
 		}

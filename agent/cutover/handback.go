@@ -21,7 +21,7 @@ const catchUpTimeout = time.Hour
 // handBack returns the writes to the former external source. That server first catches up as a replica. Then
 // the cluster becomes read-only, and the server is made writable once it has applied the last transaction.
 func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutover, error) {
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	o := s.FormerExternal
 	if s.External != nil { // an earlier attempt made the cluster read-only, but not the source writable
 		o = s.External
@@ -78,7 +78,7 @@ func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutov
 	if err := svc.awaitClosed(ctx); err != nil {
 		return done, err
 	}
-	s = svc.Cluster.State()
+	s = svc.Cluster.CachedState()
 	limited, cancel := context.WithTimeout(ctx, ask.Timeout)
 	defer cancel()
 	if err := f.Await(limited, s.Floor); err != nil {
@@ -156,7 +156,7 @@ func (svc *Service) awaitClosed(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, writableTimeout)
 	defer cancel()
 	for began := false; ; {
-		s := svc.Cluster.State()
+		s := svc.Cluster.CachedState()
 		began = began || s.Phase == raftfsm.PhaseRevoke
 		switch {
 		case s.External != nil:

@@ -24,7 +24,7 @@ func (svc *Service) watchSource(ctx context.Context) {
 			continue
 		}
 		closed := false
-		if o := svc.Cluster.State().External; o != nil && o.Receiver == svc.ID {
+		if o := svc.Cluster.CachedState().External; o != nil && o.Receiver == svc.ID {
 			var takes bool
 			if closed, takes = probeWrites(ctx, *o, opened == o.Address()); takes {
 				opened = o.Address()

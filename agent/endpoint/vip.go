@@ -173,7 +173,7 @@ const maxMACs = 8
 
 // isAlone reports whether no other member has a mysqld, in which case no other member can have held a virtual IP.
 func (svc *VIP) isAlone() bool {
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	return len(s.DataMembers()) <= 1
 }
 

@@ -40,7 +40,7 @@ func (svc *VIP) shareConnected(ctx context.Context) {
 				svc.Log.Debug("cannot list the clients of the virtual IP", "vip", v.Addr, "err", err)
 				continue
 			}
-			s := svc.Cluster.State()
+			s := svc.Cluster.CachedState()
 			behind := slices.DeleteFunc(s.DataMembers(), func(m raftfsm.Member) bool {
 				was, ok := sent[known{m.ID, v.Addr}]
 				return m.ID == svc.ID || ok && maps.EqualFunc(was, now, slices.Equal[[]uint16])

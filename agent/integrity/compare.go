@@ -61,7 +61,7 @@ func (cp *Comparer) handler(w *Watcher, done func(context.Context, time.Time, ap
 			return
 		}
 		if w != nil {
-			s := cp.Cluster.State()
+			s := cp.Cluster.CachedState()
 			recordComparison(c, &s, q, result)
 			done(ctx, began, q, result)
 		}
@@ -71,7 +71,7 @@ func (cp *Comparer) handler(w *Watcher, done func(context.Context, time.Time, ap
 
 // compareData compares this primary's data with other members'. It stops if the primary changes.
 func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, send func(api.VerifyNote)) (api.VerifyResult, error) {
-	s := cp.Cluster.State().WithReceiverAsPrimary()
+	s := cp.Cluster.CachedState().WithReceiverAsPrimary()
 	if s.Primary != cp.ID || s.Phase != raftfsm.PhaseSettled {
 		return api.VerifyResult{}, coded.Busy("%s is not the primary, or a change of primary is in progress", cp.Config.Name).
 			WithHint("try again when `ha status` shows a primary")
@@ -130,7 +130,7 @@ func (cp *Comparer) compareData(ctx context.Context, q api.AskVerify, send func(
 	defer cancel(nil)
 	watching.Go(func() {
 		for wait.For(ctx, epochCheckEvery) == nil {
-			if now := cp.Cluster.State().WithReceiverAsPrimary(); now.Epoch != s.Epoch || now.Primary != s.Primary {
+			if now := cp.Cluster.CachedState().WithReceiverAsPrimary(); now.Epoch != s.Epoch || now.Primary != s.Primary {
 				cancel(coded.Busy("the primary changed during the comparison").WithHint("run the comparison again"))
 			}
 		}

@@ -36,7 +36,7 @@ type hazardCheck struct {
 func (svc *service) hazardLoop(ctx context.Context) {
 	for wait.Idle(ctx, verifyEvery) == nil {
 		if svc.LastReport().Mysqld == raftfsm.MysqldRunning {
-			s := svc.Cluster.State()
+			s := svc.Cluster.CachedState()
 			svc.hazards.step(ctx, s.Primary == svc.ID && s.Phase == raftfsm.PhaseSettled)
 		}
 	}

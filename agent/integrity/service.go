@@ -59,7 +59,7 @@ func (svc *service) Run(ctx context.Context) error {
 
 func (svc *service) Problems() (out []raftfsm.Problem) {
 	if why, marked := statefile.Unverified.In(svc.Config.MySQL.DataDir).Mark(); marked {
-		if s := svc.Cluster.State(); s.External != nil && s.WithReceiverAsPrimary().Primary == svc.ID {
+		if s := svc.Cluster.CachedState(); s.External != nil && s.WithReceiverAsPrimary().Primary == svc.ID {
 			why += "; to compare it with its source, " + accountHint
 		}
 		out = append(out, raftfsm.Problem{
@@ -70,7 +70,7 @@ func (svc *service) Problems() (out []raftfsm.Problem) {
 	if svc.watcher == nil {
 		return out
 	}
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	out = append(out, svc.hazards.problems()...)
 	return append(out, integrityProblems(&s, svc.ID, svc.watcher)...)
 }

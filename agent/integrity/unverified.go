@@ -78,7 +78,7 @@ func awaitRetry(ctx context.Context, pause time.Duration, sums func() int64) err
 // Only if the data are equal may the replica acknowledge commits and delete the data that a rebuild replaced.
 func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 	path := filepath.Join(svc.Config.MySQL.DataDir, xtra.UnverifiedFile)
-	state := svc.Cluster.State()
+	state := svc.Cluster.CachedState()
 	s := state.WithReceiverAsPrimary()
 	r, doubted := svc.LastReport(), host.Unverified(svc.Config)
 	p, ok := s.Member(s.Primary)

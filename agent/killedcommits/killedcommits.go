@@ -108,7 +108,7 @@ func (svc *service) step() {
 	}
 	lost := svc.survivors()
 	if rec.Epoch != 0 {
-		if s := svc.Cluster.State(); s.Epoch > rec.Epoch && s.Phase == raftfsm.PhaseSettled {
+		if s := svc.Cluster.CachedState(); s.Epoch > rec.Epoch && s.Phase == raftfsm.PhaseSettled {
 			lost = lost.Union(rec.Doubted.Beyond(s.Floor))
 			rec.Epoch = 0
 			rec.Doubted = gtid.Set{}

@@ -16,8 +16,8 @@ type cluster struct {
 	events []string
 }
 
-func (c *cluster) State() raftfsm.State { return c.state }
-func (c *cluster) Record(text string)   { c.events = append(c.events, text) }
+func (c *cluster) CachedState() raftfsm.State { return c.state }
+func (c *cluster) Record(text string)         { c.events = append(c.events, text) }
 
 func TestWhatIsReported(t *testing.T) {
 	for name, tc := range map[string]struct {

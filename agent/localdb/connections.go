@@ -44,7 +44,7 @@ func (svc *connections) Run(ctx context.Context) error {
 
 // read returns nil unless this node is the primary and its mysqld answers.
 func (svc *connections) read(ctx context.Context) *mysqlctl.ConnectionUse {
-	if svc.Cluster.State().Primary != svc.ID || !svc.MysqldRuns() {
+	if svc.Cluster.CachedState().Primary != svc.ID || !svc.MysqldRuns() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, connectionsInterval)

@@ -40,7 +40,7 @@ func (svc *diagnosis) diagnose(ctx context.Context, ask api.AskDoctor) (api.Diag
 	}
 	h := doctor.NewHost(svc.Config, "")
 	h.Agent = true
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	h.Mysqld, h.Shared = svc.MysqldConfig(s.AgentPassword), settings.Of(&s, settings.Backup).Values
 	found, err := h.CheckServer(ctx, ask.Fix)
 	var d api.Diagnosis

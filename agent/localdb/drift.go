@@ -30,7 +30,7 @@ func (d *drift) next(primary raftfsm.NodeID, seen []raftfsm.Problem) *drift {
 }
 
 func (svc *diagnosis) Problems() []raftfsm.Problem {
-	if d := svc.drift.Load(); d != nil && len(d.reported) > 0 && d.primary == svc.Cluster.State().Primary {
+	if d := svc.drift.Load(); d != nil && len(d.reported) > 0 && d.primary == svc.Cluster.CachedState().Primary {
 		return d.reported
 	}
 	return nil
@@ -38,7 +38,7 @@ func (svc *diagnosis) Problems() []raftfsm.Problem {
 
 func (svc *diagnosis) Run(ctx context.Context) error {
 	for !svc.Config.Witness && wait.Idle(ctx, driftInterval) == nil {
-		s := svc.Cluster.State()
+		s := svc.Cluster.CachedState()
 		if !watchesDrift(&s, svc.ID) {
 			svc.drift.Store(nil)
 		} else if seen, err := svc.compareWithPrimary(ctx, &s); err != nil {

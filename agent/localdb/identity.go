@@ -47,7 +47,7 @@ func (s uniqueServer) Adopt(ctx context.Context) (bool, error) {
 // distrustCopy returns the name of the member whose identity the data directory has, or "". It marks such data as
 // unverified, because a server may have run on them and written other rows under that member's GTIDs.
 func (s uniqueServer) distrustCopy() (original string, err error) {
-	state, dir := s.env.Cluster.State(), s.run.DataDir
+	state, dir := s.env.Cluster.CachedState(), s.run.DataDir
 	uuid, _ := mysqlctl.ServerUUIDIn(dir) // a start reports an unreadable file
 	m, copied := state.CopiedFrom(s.env.ID, uuid)
 	if !copied {

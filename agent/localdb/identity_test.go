@@ -20,8 +20,8 @@ type clusterWithState struct {
 	state raftfsm.State
 }
 
-func (c clusterWithState) State() raftfsm.State { return c.state }
-func (clusterWithState) Record(string)          {}
+func (c clusterWithState) CachedState() raftfsm.State { return c.state }
+func (clusterWithState) Record(string)                {}
 
 type noProcess struct{ mysqld.Lifecycle }
 

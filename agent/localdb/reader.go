@@ -37,7 +37,7 @@ func (d *Reader) Open(ctx context.Context) (server *mysqlctl.Server, free func()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.server == nil {
-		s := d.Cluster.State()
+		s := d.Cluster.CachedState()
 		d.server = mysqlctl.New(d.MysqldConfig(s.AgentPassword), d.Log)
 	}
 	if !d.up || !d.server.Process.Alive() { // mysqld may have restarted

@@ -66,7 +66,7 @@ func (ids *ServerIDs) claim(ctx context.Context, server Base) error {
 // memberWithID returns the name of another member that uses a server_id, or "". If an unreachable member
 // uses it, mysqld reports the conflict later. If two nodes want the same ID, the lower node ID wins.
 func (ids *ServerIDs) memberWithID(ctx context.Context, id uint32) string {
-	s := ids.Cluster.State()
+	s := ids.Cluster.CachedState()
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 	var asking sync.WaitGroup

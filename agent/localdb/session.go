@@ -29,7 +29,7 @@ func (svc *relay) Routes(mux *http.ServeMux) { mux.HandleFunc("POST "+api.PathSe
 
 func (svc *relay) serve(w http.ResponseWriter, r *http.Request) {
 	_ = http.NewResponseController(w).EnableFullDuplex() // otherwise a refusal would wait for the end of the request
-	if svc.Cluster.State().Primary != svc.ID {
+	if svc.Cluster.CachedState().Primary != svc.ID {
 		rpc.Reply(w, nil, coded.Busy("%s is not the primary", svc.Config.Name).WithHint("try again when `ha status` shows a primary"))
 		return
 	}

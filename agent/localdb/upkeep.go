@@ -60,7 +60,7 @@ func (svc *upkeep) compress(ctx context.Context) error {
 	}
 	var last setting
 	for wait.Idle(ctx, compressInterval) == nil {
-		s := svc.Cluster.State()
+		s := svc.Cluster.CachedState()
 		now := setting{svc.Node().Mysqld.Process.PID(), s.Policy.CompressLog}
 		if now.pid == 0 || now == last || svc.InMaintenance() || !svc.MysqldRuns() {
 			continue
@@ -101,7 +101,7 @@ const accountsInterval = time.Minute
 // The coordinator repairs those of present members.
 func (svc *upkeep) dropOpenAccounts(ctx context.Context) {
 	for svc.admin != nil && wait.Idle(ctx, accountsInterval) == nil {
-		s := svc.Cluster.State()
+		s := svc.Cluster.CachedState()
 		if s.Primary != svc.ID || s.Phase != raftfsm.PhaseSettled || s.Request != nil {
 			continue
 		}

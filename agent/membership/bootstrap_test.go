@@ -28,7 +28,7 @@ func TestMayTakeOver(t *testing.T) {
 	refused := func(err error, code string, texts ...string) {
 		t.Helper()
 		var e *coded.Error
-		if !errors.As(err, &e) || e.ExitCode() != coded.ExitRefused || e.Word != code {
+		if !errors.As(err, &e) || e.ExitCode() != coded.ExitRefused || e.Code != code {
 			t.Fatalf("got %v, want a refusal with %s", err, code)
 		}
 		for _, text := range texts {

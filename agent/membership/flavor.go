@@ -77,7 +77,7 @@ func (in *Installation) refusal() raftfsm.Refusal {
 	if f == nil {
 		return raftfsm.Refusal{}
 	}
-	s := in.Env.Cluster.State()
+	s := in.Env.Cluster.CachedState()
 	return s.CheckServer(in.Env.Config.Name, *f)
 }
 

@@ -17,7 +17,7 @@ type fixedCluster struct {
 	state raftfsm.State
 }
 
-func (c fixedCluster) State() raftfsm.State { return c.state }
+func (c fixedCluster) CachedState() raftfsm.State { return c.state }
 
 func TestReplacedBinaryIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "mysqld")
@@ -35,7 +35,7 @@ func TestReplacedBinaryIsRefused(t *testing.T) {
 		if err := os.Rename(path+".new", path); err != nil { // as a package manager does
 			t.Fatal(err)
 		}
-		if err := in.Check(t.Context()); coded.Word(err) != step[1] || in.refusal().Code != step[1] {
+		if err := in.Check(t.Context()); coded.CodeOf(err) != step[1] || in.refusal().Code != step[1] {
 			t.Errorf("with %s installed: %v", step[0], err)
 		}
 	}

@@ -32,7 +32,7 @@ const (
 
 // member returns this node's member record, without the fields that the cluster's oldest agents do not support.
 func (svc *Service) member() raftfsm.Member {
-	c, s := svc.Config, svc.Cluster.State()
+	c, s := svc.Config, svc.Cluster.CachedState()
 	// Fitness refuses a replica that a crash or its applier has put in doubt too, but lets an operator accept the loss.
 	unproven := !c.Witness && host.Unverified(c) && !statefile.Crashed.In(c.MySQL.DataDir).Marked()
 	m := raftfsm.Member{ID: svc.ID, Name: c.Name, Address: c.Advertise, Witness: c.Witness,
@@ -138,7 +138,7 @@ func (svc *Service) logWaiting(known []string, replies map[string]error) {
 // agent's own secret is wrong, the configured join addresses reveal that.
 func (svc *Service) reassigned(addr string, err error) bool {
 	seeds := svc.conn.Seeds()
-	return coded.Word(err) == coded.CodeWrongSecret && len(seeds) > 0 && !slices.Contains(seeds, addr)
+	return coded.CodeOf(err) == coded.CodeWrongSecret && len(seeds) > 0 && !slices.Contains(seeds, addr)
 }
 
 // askToJoin sends a join request to one agent. done is true if the join succeeded or failed permanently.
@@ -217,12 +217,12 @@ func (svc *Service) resume(ctx context.Context) error {
 			return err
 		}
 		switch answered, err := svc.Announce(ctx); {
-		case coded.Word(err) == coded.CodeRemoved:
+		case coded.CodeOf(err) == coded.CodeRemoved:
 			svc.conn.MarkRemoved()
 			return nil
 		case err != nil:
 			return err
-		case answered && svc.upToDate(svc.Cluster.State()):
+		case answered && svc.upToDate(svc.Cluster.CachedState()):
 			return nil
 		}
 		if err := wait.For(ctx, seedInterval); err != nil {
@@ -239,7 +239,7 @@ func (svc *Service) checkSeeds(ctx context.Context) error {
 	if len(svc.conn.Seeds()) == 0 {
 		return nil
 	}
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	var other error
 	for _, entry := range svc.conn.Peers() {
 		for _, seed := range svc.resolve(ctx, entry) {
@@ -274,7 +274,7 @@ func (svc *Service) Announce(ctx context.Context) (answered bool, err error) {
 	}
 	for _, addr := range svc.conn.Peers() {
 		done, err := svc.askToJoin(ctx, addr, req)
-		if coded.Word(err) == coded.CodeOtherCluster || coded.Word(err) == coded.CodeWrongSecret && len(svc.conn.Seeds()) > 0 {
+		if coded.CodeOf(err) == coded.CodeOtherCluster || coded.CodeOf(err) == coded.CodeWrongSecret && len(svc.conn.Seeds()) > 0 {
 			continue // checkSeeds decides whether this host's join addresses are wrong
 		}
 		if done {

@@ -112,7 +112,7 @@ func (svc *Service) Status(ctx context.Context) (api.Status, error) {
 // askRemoved asks the cluster whether this node was removed. The local copy of the state may not show the
 // removal if this node was starting or unreachable at the time.
 func (svc *Service) askRemoved(ctx context.Context) {
-	if _, err := svc.Announce(ctx); coded.Word(err) == coded.CodeRemoved {
+	if _, err := svc.Announce(ctx); coded.CodeOf(err) == coded.CodeRemoved {
 		svc.conn.MarkRemoved()
 	}
 }
@@ -152,7 +152,7 @@ const announceInterval = 10 * time.Second
 // That happens after an upgrade, if the cluster did not support all the settings when the node joined.
 func (svc *Service) keepAnnounced(ctx context.Context) {
 	for (!svc.Config.Witness || svc.Config.Acknowledge) && wait.Idle(ctx, announceInterval) == nil {
-		s := svc.Cluster.State()
+		s := svc.Cluster.CachedState()
 		if _, member := s.Member(svc.ID); !member || svc.upToDate(s) {
 			continue
 		}
@@ -166,7 +166,7 @@ func (svc *Service) keepAnnounced(ctx context.Context) {
 func (svc *Service) Problems() []raftfsm.Problem {
 	refusal := svc.installed.refusal()
 	if c := svc.Config; c.Witness && c.Acknowledge {
-		s := svc.Cluster.State()
+		s := svc.Cluster.CachedState()
 		refusal = s.CheckFlavor(raftfsm.Member{Name: c.Name, Witness: true, KeepsLog: true}, s.Flavor)
 	}
 	if refusal.Code == "" {
@@ -200,7 +200,7 @@ const otherClustersInterval = 3 * time.Second
 // the history shows it even after the two have lost contact again.
 func (svc *Service) watchOtherClusters(ctx context.Context) {
 	for recorded := false; !svc.Config.Witness && wait.Idle(ctx, otherClustersInterval) == nil; {
-		primary := svc.Cluster.State().Primary == svc.ID
+		primary := svc.Cluster.CachedState().Primary == svc.ID
 		svc.conn.Gossip().SetSearching(primary)
 		if met := svc.otherClusters(); len(met) == 0 {
 			recorded = false

@@ -66,7 +66,7 @@ func (svc *Service) inviteWipedHosts(ctx context.Context) {
 					return false
 				})
 			}
-			for _, m := range svc.Cluster.State().Members {
+			for _, m := range svc.Cluster.CachedState().Members {
 				if m.ID == svc.ID {
 					continue
 				}

@@ -10,7 +10,7 @@ import (
 
 // metricsInput returns the metrics of this node and, on the coordinator, of the cluster. It does not block.
 func (svc *Service) metricsInput() metrics.Input {
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	in := metrics.Input{Node: svc.Config.Name, Version: svc.Version, Role: svc.publicNode(false).Role, Epoch: s.Epoch, Witness: svc.Config.Witness}
 	if n := svc.Node(); n != nil {
 		r := n.Report()

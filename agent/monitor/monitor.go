@@ -71,7 +71,7 @@ const nodeCacheTTL = 5 * time.Millisecond
 func (svc *Service) Run(ctx context.Context) error {
 	withVerdict := func(ctx context.Context) (api.Status, error) { // the status page needs the health verdict, which an older coordinator omits
 		st, err := svc.clusterStatus(ctx)
-		state := svc.Cluster.State()
+		state := svc.Cluster.CachedState()
 		return status.Complete(&state, st), err
 	}
 	s := web.New(web.Config{
@@ -82,7 +82,7 @@ func (svc *Service) Run(ctx context.Context) error {
 		Status:  withVerdict,
 		Log:     svc.Log,
 		Metrics: svc.Metrics.Handler(svc.Log),
-		Events:  func() api.Events { e, _ := svc.conn.Events(svc.Cluster.State(), "", url.Values{}); return e },
+		Events:  func() api.Events { e, _ := svc.conn.Events(svc.Cluster.CachedState(), "", url.Values{}); return e },
 	})
 	component.RunAll(ctx,
 		func(ctx context.Context) { svc.handOvers.run(ctx, svc.Cluster.Watch) },
@@ -162,7 +162,7 @@ func (svc *Service) publicNode(repointing bool) web.Node {
 	if n := svc.Node(); svc.Config.Witness {
 		out.Role = web.RoleWitness
 	} else if n != nil {
-		s, r := svc.Cluster.State(), n.Report()
+		s, r := svc.Cluster.CachedState(), n.Report()
 		out = dataNode(&s, svc.ID, &r, svc.open.Load(), repointing)
 		if delay := svc.Config.Delay; delay > 0 && out.Lag == 0 && !r.Executed.Contains(s.Floor.Union(s.Checkpoint(s.Primary))) {
 			out.Lag = delay // after it has connected, mysqld shows no lag until it reads its next transaction

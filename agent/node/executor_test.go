@@ -318,7 +318,7 @@ func TestLeaseEndsBeforeOpening(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		err := b.n.exec.openWrites(b.t.Context(), 2)
-		if coded.Word(err) != coded.CodeNoGrant || b.open() || b.md.Did("OpenWrites") {
+		if coded.CodeOf(err) != coded.CodeNoGrant || b.open() || b.md.Did("OpenWrites") {
 			t.Errorf("%v, %s", err, b.md.Effects())
 		}
 	})

@@ -333,7 +333,7 @@ func (n *Node) Execute(ctx context.Context, o raftfsm.Order) raftfsm.Answer {
 		a.OK = true
 		n.log.Info("order executed", "op", o.Op, "token", o.Token, "took", time.Since(began).Round(time.Millisecond))
 	} else {
-		a.Code, a.Err = cmp.Or(coded.Word(err), coded.CodeFailed), err.Error()
+		a.Code, a.Err = cmp.Or(coded.CodeOf(err), coded.CodeFailed), err.Error()
 		n.log.Debug("order failed", "op", o.Op, "token", o.Token, "code", a.Code, "err", err)
 	}
 	n.exec.pollAfter(o.Op, a.OK)

@@ -127,7 +127,7 @@ func (e *executor) retrySeal(ctx context.Context, o raftfsm.Order, attempt func(
 		err = attempt()
 		poll.Stop()
 		switch {
-		case err == nil, ctx.Err() != nil, coded.Word(err) != "": // a kill would not help
+		case err == nil, ctx.Err() != nil, coded.CodeOf(err) != "": // a kill would not help
 			return false, err
 		case !e.md.Process.Alive(), errors.Is(err, mysqlctl.ErrWaitingCommits):
 			return true, err

@@ -71,7 +71,7 @@ func (n *Node) takeOverMysqld(ctx context.Context) {
 func (n *Node) tryStart(ctx context.Context, copying bool) error {
 	if check := n.cfg.CheckInstalled; check != nil {
 		if err := check(ctx); err != nil {
-			return fmt.Errorf("%s: mysqld is not started: %w", coded.Word(err), err)
+			return fmt.Errorf("%s: mysqld is not started: %w", coded.CodeOf(err), err)
 		}
 	}
 	// First finish any interrupted swap of the data directory, because a half-moved directory

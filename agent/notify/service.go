@@ -65,7 +65,7 @@ func (svc *service) pollCluster(ctx context.Context, another bool) (Snapshot, bo
 	if !leading {
 		return Snapshot{}, false
 	}
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	issues := slices.DeleteFunc(st.Issues, func(i api.Issue) bool {
 		return i.Code == coded.CodeNotify && !another || i.Code == coded.CodeSlowSync
 	})
@@ -76,7 +76,7 @@ func (svc *service) pollCluster(ctx context.Context, another bool) (Snapshot, bo
 // coordinator sends no notifications.
 func (svc *service) pollLocal(ctx context.Context) (Snapshot, bool) {
 	var out Snapshot
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	leader, _ := svc.conn.Leader()
 	switch by := ParseOutbox(s.SharedRecord(recordKey).Text).By; {
 	case svc.Cluster.Removed() || s.Cluster == "":
@@ -112,7 +112,7 @@ type sharedStore struct {
 func recordLevel() int { return raftfsm.Command{Kind: raftfsm.CmdSharedRecord}.MinLevel() }
 
 func (n *sharedStore) Read() Outbox {
-	s := n.Cluster.State()
+	s := n.Cluster.CachedState()
 	if p := s.SharedRecord(recordKey); p.Text != "" {
 		return ParseOutbox(p.Text)
 	}
@@ -120,7 +120,7 @@ func (n *sharedStore) Read() Outbox {
 }
 
 func (n *sharedStore) Change(ctx context.Context, change func(*Outbox)) error {
-	if s := n.Cluster.State(); !s.At(recordLevel()) {
+	if s := n.Cluster.CachedState(); !s.At(recordLevel()) {
 		return n.own.Change(ctx, change)
 	}
 	return n.Cluster.WriteSharedRecord(ctx, recordKey, func(text string) (string, error) {

@@ -57,7 +57,7 @@ func (svc *service) Run(ctx context.Context) error {
 
 // atRisk reports whether this node is the primary, and another could take its place.
 func (svc *service) atRisk() bool {
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	return s.Primary == svc.ID && len(s.DataMembers()) > 1
 }
 

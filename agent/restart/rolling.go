@@ -135,7 +135,7 @@ func (svc *Service) replace(ctx context.Context, ask api.AskMysqld) error {
 	}
 	defer svc.stops.announced.add()() // before asking the others, as in awaitAckers
 	svc.doing("waiting for readers to move to other nodes")
-	policy := svc.Cluster.State().Policy
+	policy := svc.Cluster.CachedState().Policy
 	wait.Sleep(ctx, readerNotice+policy.DrainLimit())
 	c := Survey(ctx, svc.Env)
 	rolling := api.RollingOf(&c.State)

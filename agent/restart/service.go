@@ -174,7 +174,7 @@ func (svc *Service) do(n component.Node, ask api.AskMysqld) {
 			d.Failed, d.Exit = err.Error(), coded.ExitCode(err)
 		}
 		if e := new(coded.Error); errors.As(err, &e) {
-			d.Code, d.Hint = e.Word, e.Hint
+			d.Code, d.Hint = e.Code, e.Hint
 		}
 		close(svc.done)
 	})
@@ -220,7 +220,7 @@ func (svc *Service) start(ctx context.Context, n component.Node) error {
 	if err == nil {
 		svc.progress.enter(raftfsm.Restarted)
 		if now := host.ReadClusterOptions(svc.Config); now.StartFailed && (!before.StartFailed || !maps.Equal(before.Wanted, now.Wanted)) {
-			return &coded.Error{Code: coded.ExitFailed, Word: coded.CodeClusterOptions, Msg: "the server runs with its former options, because " + now.Rejected,
+			return &coded.Error{Exit: coded.ExitFailed, Code: coded.CodeClusterOptions, Msg: "the server runs with its former options, because " + now.Rejected,
 				Hint: "Correct or remove the option with `ha config set`."}
 		}
 		return nil
@@ -267,7 +267,7 @@ func (svc *Service) stop(ctx context.Context, n component.Node, ask api.AskMysql
 	by := ask.By
 	if ask.Do == api.MysqldRestart {
 		by = ""
-		s := svc.Cluster.State() // read last, because the maintenance may have begun while the restart waited
+		s := svc.Cluster.CachedState() // read last, because the maintenance may have begun while the restart waited
 		if m, _ := s.Member(svc.ID); m.Maintained() {
 			return duties, underMaintenance(m.Name, "restarted")
 		}

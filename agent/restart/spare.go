@@ -20,7 +20,7 @@ func (svc *Service) BeginShutdown(ctx context.Context) (end func()) {
 	svc.Node().Trigger()
 	ctx, cancel := context.WithTimeout(ctx, spareTimeout)
 	defer cancel()
-	if s := svc.Cluster.State(); s.IsAcker(svc.ID) && raftfsm.KeepsSpares(&s) {
+	if s := svc.Cluster.CachedState(); s.IsAcker(svc.ID) && raftfsm.KeepsSpares(&s) {
 		for ctx.Err() == nil && Survey(ctx, svc.Env).awaitsSpare(svc.ID) {
 			wait.Sleep(ctx, restartPoll)
 		}

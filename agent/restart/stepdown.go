@@ -48,12 +48,12 @@ func (svc *Service) stepDown(ctx context.Context, req api.StepDown) (api.StepDow
 
 // isPrimary reports whether this node is the primary, according to the replicated state or its own server.
 func (svc *Service) isPrimary(n component.Node) bool {
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	return s.Primary == svc.ID && n.Report().Mysqld != raftfsm.MysqldDown || n.MayBeWritable()
 }
 
 func (svc *Service) primaryName() string {
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	return s.Name(s.Primary)
 }
 
@@ -64,7 +64,7 @@ func (svc *Service) handOver(ctx context.Context, n component.Node) error {
 		s, changed := svc.Cluster.Watch()
 		if s.Primary != svc.ID && s.Phase == raftfsm.PhaseSettled && !n.MayBeWritable() {
 			for raftfsm.VoteIsMoving(&s, svc.conn.RaftServers()) && wait.Sleep(ctx, surveyInterval) {
-				s = svc.Cluster.State()
+				s = svc.Cluster.CachedState()
 			}
 			return nil
 		}
@@ -94,7 +94,7 @@ func (svc *Service) stopForShutdown(ctx context.Context, _ struct{}) (struct{}, 
 	if n == nil {
 		return struct{}{}, errors.New("the agent is starting")
 	}
-	if s := svc.Cluster.State(); len(s.DataMembers()) > 1 && n.MayBeWritable() {
+	if s := svc.Cluster.CachedState(); len(s.DataMembers()) > 1 && n.MayBeWritable() {
 		return struct{}{}, errors.New("mysqld was not stopped, because it may be serving as the primary")
 	}
 	svc.Log.Info("stopping mysqld for a shutdown of this host")

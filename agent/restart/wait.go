@@ -42,7 +42,7 @@ func Survey(ctx context.Context, env *component.Env) Cluster {
 	c := Cluster{Reports: map[raftfsm.NodeID]*raftfsm.Report{}, Stopping: map[raftfsm.NodeID]bool{}}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for _, m := range env.Cluster.State().Members {
+	for _, m := range env.Cluster.CachedState().Members {
 		wg.Go(func() {
 			// Fetch the report last, so that it shows a stop that just finished. Older agents fail the first call.
 			stopping, _ := rpc.Call[api.MysqldStopping](ctx, env.HTTP, m.Address, api.PathMysqld, nil)
@@ -59,7 +59,7 @@ func Survey(ctx context.Context, env *component.Env) Cluster {
 		})
 	}
 	wg.Wait()
-	if own := env.Cluster.State(); !newer(&c.State, &own) {
+	if own := env.Cluster.CachedState(); !newer(&c.State, &own) {
 		c.State = own
 	}
 	return c
@@ -147,7 +147,7 @@ func (svc *Service) awaitDuties(ctx context.Context, limit time.Duration, lacks 
 // MayRestart reports whether this replica may restart its mysqld now. Replicas take turns in time slots, and a
 // replica also waits if another one has to resume acknowledging commits first.
 func (svc *Service) MayRestart(ctx context.Context) bool {
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	data := s.DataMembers()
 	slot, into := time.Now().UnixMilli()/slotLength.Milliseconds(), time.Now().UnixMilli()%slotLength.Milliseconds()
 	if len(data) == 0 || data[slot%int64(len(data))].ID != svc.ID || into > slotLength.Milliseconds()/2 {

@@ -27,7 +27,7 @@ func (s *Service) reseal(ctx context.Context, do string, next wire.Secrets) erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, arrivalTimeout)
 	defer cancel()
-	state := s.Cluster.State()
+	state := s.Cluster.CachedState()
 	for _, name := range settings.Names(&state) {
 		err := s.Cluster.WriteSharedRecord(ctx, settings.Key(name), func(text string) (string, error) { return settings.Reseal(text, s.now, next) })
 		if err != nil {
@@ -44,7 +44,7 @@ func (s *Service) reseal(ctx context.Context, do string, next wire.Secrets) erro
 
 // localSettings returns this host's copies of the cluster's settings, in memory and on disk.
 func (s *Service) localSettings() (sections []settings.Section) {
-	state := s.Cluster.State()
+	state := s.Cluster.CachedState()
 	for _, name := range settings.Names(&state) {
 		sections = append(sections, settings.Of(&state, name))
 	}

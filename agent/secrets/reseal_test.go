@@ -22,7 +22,7 @@ type follower struct {
 	written func(text string)
 }
 
-func (f *follower) State() raftfsm.State {
+func (f *follower) CachedState() raftfsm.State {
 	return raftfsm.State{SharedRecords: []raftfsm.SharedRecord{{Key: settings.Key(settings.Hosts), Text: f.text.Load().(string)}}}
 }
 

@@ -46,7 +46,7 @@ func (svc *Service) newCopier(s raftfsm.State) *engine.Donor {
 
 // role returns the role that limits how long a copy may block this node's mysqld.
 func (svc *Service) role() engine.Role {
-	switch s := svc.Cluster.State(); {
+	switch s := svc.Cluster.CachedState(); {
 	case s.Phase == raftfsm.PhaseRevoke || s.Phase == raftfsm.PhasePromote:
 		return engine.Changing
 	case s.Primary == svc.ID:
@@ -141,7 +141,7 @@ func (svc *Service) StreamCopy(ctx context.Context, o raftfsm.Order, dir string,
 	if err != nil {
 		return err
 	}
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	donor, ok := s.Member(o.Source.Node)
 	if !ok {
 		return errors.New("the donor is not a member")

@@ -103,7 +103,7 @@ func TestUnusableEngines(t *testing.T) {
 	}
 	w := httptest.NewRecorder()
 	Unavailable(w, httptest.NewRequest(http.MethodPost, api.PathCopy, nil))
-	if err := api.ReadError(w.Body.Bytes()); err == nil || err.Code != coded.ExitBusy {
+	if err := api.ReadError(w.Body.Bytes()); err == nil || err.Exit != coded.ExitBusy {
 		t.Errorf("without a mysqld: %v", err)
 	}
 }

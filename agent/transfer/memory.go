@@ -48,7 +48,7 @@ func (m *memoryDonor) memory(ctx context.Context, q api.AskMemory, send func(api
 }
 
 func (m *memoryDonor) memoryRows(ctx context.Context, q api.AskMemory) (memtable.Refill, error) {
-	if s := m.Cluster.State(); s.Primary != m.ID || s.Phase != raftfsm.PhaseSettled {
+	if s := m.Cluster.CachedState(); s.Primary != m.ID || s.Phase != raftfsm.PhaseSettled {
 		return memtable.Refill{}, coded.Busy("%s is not the primary, or a change of primary is in progress", m.Config.Name)
 	}
 	if why, _ := localdb.Unreadable(m.Env); why != "" { // fail at once, because the requesting replica is starting its mysqld and must not be delayed
@@ -75,7 +75,7 @@ const (
 func (svc *Service) RefillRows(ctx context.Context, order raftfsm.Token, tables []memtable.Table) (*memtable.Refill, error) {
 	var last error
 	for began := time.Now(); ; {
-		s, timeout := svc.Cluster.State(), refillTimeout
+		s, timeout := svc.Cluster.CachedState(), refillTimeout
 		p, known := s.Member(s.Primary)
 		switch {
 		case s.Epoch < order.Epoch || s.Epoch == order.Epoch && s.AuthIndex < order.Index:

@@ -75,17 +75,17 @@ func (svc *Service) newDonor(s raftfsm.State) *backup.Donor {
 
 // mustEncrypt reports whether this host's settings, or the cluster's, name recipients.
 func (svc *Service) mustEncrypt() bool {
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	return len(svc.Config.Backup.Recipients) > 0 || settings.Of(&s, settings.Backup).Values["recipients"] != ""
 }
 
 func (svc *Service) clusterRecord() backup.ClusterRecord {
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	return backup.RecordOf(&s)
 }
 
 func (svc *Service) errant(executed gtid.Set) gtid.Set {
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	return raftfsm.OwnTail(&s, svc.ID, executed)
 }
 
@@ -100,7 +100,7 @@ func (svc *Service) confirm(ctx context.Context, executed gtid.Set) error {
 
 // selfAsDonor returns the address of this node's mysqld and the node's replication account.
 func (svc *Service) selfAsDonor() mysqlctl.Source {
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	m, _ := s.Member(svc.ID)
 	return mysqlctl.Source{Host: m.MySQLHost, Port: m.MySQLPort, User: m.ReplicationUser(), Password: m.ReplicationPassword}
 }

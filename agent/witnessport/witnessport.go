@@ -43,7 +43,7 @@ func New(env *component.Env, admin *mysqlctl.Server) component.Component {
 
 func (svc *service) Run(ctx context.Context) error {
 	for wait.Idle(ctx, checkEvery) == nil {
-		s := svc.Cluster.State()
+		s := svc.Cluster.CachedState()
 		if self, ok := s.Member(svc.ID); ok && !self.Follower && !self.NoPromote {
 			svc.check(s.Members, func(witness raftfsm.Member) error { return svc.visit(ctx, self, witness) })
 		}

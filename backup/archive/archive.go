@@ -191,7 +191,7 @@ func (a *Archive) report(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
-	code := coded.Word(err)
+	code := coded.CodeOf(err)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if code == "" {
@@ -225,7 +225,7 @@ func (a *Archive) archive(ctx context.Context) (err error) {
 	a.status.UpTo, a.status.Has = a.store.LastCommit(), have
 	a.status.id, a.status.end = id, a.store.End()
 	a.mu.Unlock()
-	if coded.Word(err) == coded.CodeArchiveGap && a.cfg.Fill != nil {
+	if coded.CodeOf(err) == coded.CodeArchiveGap && a.cfg.Fill != nil {
 		filled, stopped := a.fill(ctx, have)
 		if !filled && stopped == nil {
 			filled, stopped = a.skipGap(ctx)

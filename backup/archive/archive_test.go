@@ -367,7 +367,7 @@ func TestArchiveStopsOnDiscontinuity(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := other.archive(r.ctx); coded.Word(err) != coded.CodeArchiveFailed {
+	if err := other.archive(r.ctx); coded.CodeOf(err) != coded.CodeArchiveFailed {
 		t.Errorf("two agents with one archive: %v", err)
 	}
 	release()

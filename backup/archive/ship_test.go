@@ -285,7 +285,7 @@ func (r *shipRig) refusesDamage() {
 	other := &shipRig{rig: r.rig, keys: crypt.IdentityFile(filepath.Join(r.t.TempDir(), "key"))}
 	other.newKey()
 	for _, keys := range []crypt.IdentityFile{"", other.keys} {
-		if err := read(keys, good); coded.Word(err) != coded.CodeBackupKey || !strings.Contains(err.Error(), name) {
+		if err := read(keys, good); coded.CodeOf(err) != coded.CodeBackupKey || !strings.Contains(err.Error(), name) {
 			r.t.Errorf("with the keys %q: %v", keys, err)
 		}
 	}

@@ -258,7 +258,7 @@ func TestWrongKeyWritesNothing(t *testing.T) {
 	f.write("t.ibd", 0, 1)
 	f.take("b0", "")
 	f.keys = newFixture(t, true).keys
-	if dir, err := f.restore("b0"); coded.Word(err) != coded.CodeBackupKey || len(contents(t, dir)) != 1 {
+	if dir, err := f.restore("b0"); coded.CodeOf(err) != coded.CodeBackupKey || len(contents(t, dir)) != 1 {
 		t.Errorf("the restore ended with %v", err)
 	}
 }

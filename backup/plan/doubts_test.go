@@ -23,7 +23,7 @@ func TestOneMisdatedCommit(t *testing.T) {
 		log := &c.Archives[0].Logs[4]
 		log.First, log.Last = log.First.Add(tc.by), log.Last.Add(tc.by)
 		for _, n := range tc.refused {
-			if _, err := plan.Restore(c, untilMinute(n)); coded.Word(err) != coded.CodeClock {
+			if _, err := plan.Restore(c, untilMinute(n)); coded.CodeOf(err) != coded.CodeClock {
 				t.Errorf("%s: minute %d gives %v", name, n, err)
 			}
 		}
@@ -39,7 +39,7 @@ func TestBackupFromTheFutureLacksALaterLoad(t *testing.T) {
 	c := steady(10, 5)
 	addLoad(c)
 	c.Now, c.Backups[1].Began, c.Backups[1].Copied = minute(11), epoch.Add(year), epoch.Add(year)
-	if _, err := plan.Restore(c, plan.Request{}); coded.Word(err) != coded.CodeNotReached {
+	if _, err := plan.Restore(c, plan.Request{}); coded.CodeOf(err) != coded.CodeNotReached {
 		t.Errorf("got %v", err)
 	}
 }

@@ -30,7 +30,7 @@ func TestRecomputedStatementEndsWhatCanBeRestored(t *testing.T) {
 		"with --fallback": {plan.Request{Fallback: true}, false},
 	} {
 		_, err := plan.Restore(c, tc.request)
-		if tc.refused && coded.Word(err) != coded.CodeNotReached || !tc.refused && err != nil {
+		if tc.refused && coded.CodeOf(err) != coded.CodeNotReached || !tc.refused && err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -99,7 +99,7 @@ func Restore(c *Contents, req Request) (Plan, error) {
 	}
 	others := slices.DeleteFunc(slices.Clone(t.branches), func(b *branch) bool {
 		// An older history's end is no substitute.
-		wantsThisEnd := req.toEnd() && req.Backup == "" && refusal.Word != coded.CodeNoBackup
+		wantsThisEnd := req.toEnd() && req.Backup == "" && refusal.Code != coded.CodeNoBackup
 		if req.Member || wantsThisEnd {
 			return true
 		}
@@ -110,7 +110,7 @@ func Restore(c *Contents, req Request) (Plan, error) {
 	if ranges := t.ranges(tip); len(ranges) > 0 && !req.NoLogs {
 		can = "; you can restore to " + ranges.String()
 	}
-	return p, coded.Refused(refusal.Word, "%w%s%s", refusal, can, choices(others)).WithHint("%s", refusal.Hint)
+	return p, coded.Refused(refusal.Code, "%w%s%s", refusal, can, choices(others)).WithHint("%s", refusal.Hint)
 }
 
 // subject returns the history that a request is about, and gives it the logs that the operator vouches for.

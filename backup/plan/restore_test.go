@@ -112,7 +112,7 @@ func TestRefusals(t *testing.T) {
 		c := steady(10, 5)
 		tc.change(c)
 		_, err := plan.Restore(c, tc.req)
-		if err == nil || coded.Word(err) != tc.code || slices.ContainsFunc(tc.says, func(s string) bool { return !strings.Contains(err.Error(), s) }) {
+		if err == nil || coded.CodeOf(err) != tc.code || slices.ContainsFunc(tc.says, func(s string) bool { return !strings.Contains(err.Error(), s) }) {
 			t.Errorf("%s: got %v, want %s with %q", name, err, tc.code, tc.says)
 		}
 	}

@@ -44,13 +44,13 @@ func (s *Scheduler) testRestore(ctx context.Context) error {
 	newest := own[i]
 	began := time.Now()
 	err = s.cfg.Try(ctx, newest)
-	damaged := coded.Word(err) == coded.CodeBadBackup
+	damaged := coded.CodeOf(err) == coded.CodeBadBackup
 	if ctx.Err() != nil || err != nil && !damaged {
 		// A test that was refused for lack of space copied nothing, so it can be retried soon.
-		if coded.Word(err) != coded.CodeNoSpace || errors.Is(err, backup.ErrStopped) {
+		if coded.CodeOf(err) != coded.CodeNoSpace || errors.Is(err, backup.ErrStopped) {
 			s.nextTest = time.Now().Add(restoreTestPause)
 		}
-		if word := coded.Word(err); word == coded.CodeBadLog || word == coded.CodeLogGap || word == coded.CodeNotReached {
+		if word := coded.CodeOf(err); word == coded.CodeBadLog || word == coded.CodeLogGap || word == coded.CodeNotReached {
 			s.needs.badLogs = time.Now()
 		}
 		return err

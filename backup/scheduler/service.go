@@ -27,7 +27,7 @@ const stopTimeout = 3 * time.Second
 // Cluster gives the backup service access to the cluster's replicated state.
 type Cluster interface {
 	ClusterID() string
-	State() raftfsm.State
+	CachedState() raftfsm.State
 	Watch() (raftfsm.State, <-chan struct{})
 	WriteSharedRecord(ctx context.Context, key string, change func(text string) (string, error)) error
 }
@@ -88,8 +88,8 @@ func NewService(job Job, id raftfsm.NodeID, cluster Cluster, streams *http.Clien
 			_, _, err := svc.bestDonor(ctx, "")
 			return err
 		},
-		Unlogged: func() time.Time { return time.UnixMilli(svc.Cluster.State().UnloggedAt) },
-		Repaired: func() time.Time { return lastRepair(svc.Cluster.State().Repairs) }})
+		Unlogged: func() time.Time { return time.UnixMilli(svc.Cluster.CachedState().UnloggedAt) },
+		Repaired: func() time.Time { return lastRepair(svc.Cluster.CachedState().Repairs) }})
 	return svc
 }
 
@@ -119,7 +119,7 @@ func (svc *Service) lastBackup() time.Time {
 	if svc.Shared { // the store tells
 		return time.Time{}
 	}
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	return readBackups(s.SharedRecord(recordKey).Text).Taken[svc.ID]
 }
 
@@ -129,7 +129,7 @@ func (svc *Service) recordBackup(ctx context.Context, began time.Time) {
 		return
 	}
 	err := svc.writeBackups(ctx, func(b backupRecord) (backupRecord, error) {
-		s := svc.Cluster.State()
+		s := svc.Cluster.CachedState()
 		taken := map[raftfsm.NodeID]time.Time{svc.ID: began}
 		for id, at := range b.Taken {
 			if _, member := s.Member(id); member && id != svc.ID {
@@ -146,7 +146,7 @@ func (svc *Service) recordBackup(ctx context.Context, began time.Time) {
 
 // bestDonor chooses the donor of a scheduled backup. usual is the donor of the base backup, or "".
 func (svc *Service) bestDonor(ctx context.Context, usual string) (donor raftfsm.Member, why string, err error) {
-	s := svc.Cluster.State()
+	s := svc.Cluster.CachedState()
 	var agents []string
 	for _, m := range s.DataMembers() {
 		agents = append(agents, m.Address)

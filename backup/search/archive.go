@@ -92,7 +92,7 @@ func (s *archiveSearcher) search(ctx context.Context, logs archive.Logs, skip ma
 		} else {
 			file, err = s.scanFile(ctx, logs, name, only)
 		}
-		switch noKey := coded.Word(err) == coded.CodeBackupKey; {
+		switch noKey := coded.CodeOf(err) == coded.CodeBackupKey; {
 		case ctx.Err() != nil, noKey && s.rest == nil:
 			return false, cmp.Or(ctx.Err(), err)
 		case noKey: // the key was changed, so the earlier logs cannot be read either

@@ -152,11 +152,11 @@ CREATE TABLE c (p INT, n INT, who INT, v INT, PRIMARY KEY (` + []string{"p, n", 
 INSERT INTO p VALUES (1, 1, 1, 0), (2, 2, 2, 0), (3, 3, 3, 0); INSERT IGNORE INTO c VALUES (1, 1, 11, 0), (1, 2, 12, 0), (2, 1, 13, 0), (2, 3, 14, 0), (3, 4, 15, 0);`)
 	original := after("")
 	r, err := s.reverse(schema, "", reversal{mistake: mistake, logged: logOf(mistake, seed%3 == 0)})
-	if coded.Word(err) == coded.CodeNotReversible && strings.Contains(mistake, "id = id +") { // the values of u block each other
+	if coded.CodeOf(err) == coded.CodeNotReversible && strings.Contains(mistake, "id = id +") { // the values of u block each other
 		s.refuses(r, err, "no row can be reversed")
 		return
 	}
-	if coded.Word(err) == coded.CodeNoTable { // no row changed
+	if coded.CodeOf(err) == coded.CodeNoTable { // no row changed
 		return
 	} else if err != nil {
 		s.t.Fatal(err)

@@ -201,7 +201,7 @@ func TestJob(t *testing.T) {
 		{"", "orders", "shop.users", coded.CodeTableExists}, {"shop", "second", "", coded.CodeTableExists},
 		{"", "", "shop.never", coded.CodeNoTable}, {"", "", "shop.v", coded.CodeNoTable}, {"never", "", "", coded.CodeNoTable},
 	} {
-		if _, err := run(t.Context(), c.schema, c.as, strings.Fields(c.table)...); coded.Word(err) != c.code {
+		if _, err := run(t.Context(), c.schema, c.as, strings.Fields(c.table)...); coded.CodeOf(err) != c.code {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

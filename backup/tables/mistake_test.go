@@ -67,7 +67,7 @@ func (s *server) both(script string) {
 // refuses requires that a job gave no SQL, for a reason.
 func (s *server) refuses(r Result, err error, reason string) {
 	s.t.Helper()
-	if coded.Word(err) != coded.CodeNotReversible || !strings.Contains(err.Error(), reason) || r.SQL != "" || r.Tested {
+	if coded.CodeOf(err) != coded.CodeNotReversible || !strings.Contains(err.Error(), reason) || r.SQL != "" || r.Tested {
 		s.t.Errorf("got %v, want a refusal with %q:\n%s%s", err, reason, r.Text(), r.SQL)
 	}
 }
@@ -246,7 +246,7 @@ e = '2', s = 'a', u = 1, l = 'x', w = 'x', sj = 'x', m = ' ', bn = 'x', hidden =
 		s.returns("SELECT DISTINCT name FROM shop.users", "x")
 	})
 	run("no row changed", func(s *server) {
-		if _, err := s.reverse("shop", "bag", reversal{mistake: "DO 0"}); coded.Word(err) != coded.CodeNoTable {
+		if _, err := s.reverse("shop", "bag", reversal{mistake: "DO 0"}); coded.CodeOf(err) != coded.CodeNoTable {
 			s.t.Errorf("got %v", err)
 		}
 	})

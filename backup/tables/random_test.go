@@ -135,11 +135,11 @@ func (s *server) checkRandomTable(t *randomTable) string {
 	r, err := s.reverse("random", "t", c)
 	outcome := "exact"
 	switch {
-	case coded.Word(err) == coded.CodeNotReversible && r.SQL == "":
+	case coded.CodeOf(err) == coded.CodeNotReversible && r.SQL == "":
 		definition, _, _ := strings.Cut(t.create, "\n")
 		s.t.Logf("%v\n%s\n%s", err, definition, strings.TrimPrefix(c.mistake, lenient))
 		return "refused"
-	case coded.Word(err) == coded.CodeNoTable:
+	case coded.CodeOf(err) == coded.CodeNoTable:
 		outcome = "unchanged"
 	case err != nil || !r.Tested:
 		s.t.Fatalf("%v\n%s", err, r.Text())
@@ -164,7 +164,7 @@ func (s *server) checkRandomTime(t *randomTable) string {
 	r, err := s.restore(s.t.Context(), "timed", lenient+t.create, func() {
 		want = s.sorted(use + t.dump + "; DELETE FROM t WHERE n < 2")
 	})
-	if coded.Word(err) == coded.CodeNotReversible && r.SQL == "" {
+	if coded.CodeOf(err) == coded.CodeNotReversible && r.SQL == "" {
 		s.t.Logf("%v", err)
 		return "reported"
 	}

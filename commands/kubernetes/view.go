@@ -58,7 +58,7 @@ func survey(ctx context.Context, secret string, addresses []string) (a answers) 
 	var refused atomic.Bool
 	a.pings = rpc.FanOut(addresses, func(addr string) api.Ping {
 		p, err := ask[api.Ping](ctx, secret, api.PathPing, addr)
-		if errors.Is(err, wire.ErrWrongSecret) || coded.Word(err) == coded.CodeWrongSecret {
+		if errors.Is(err, wire.ErrWrongSecret) || coded.CodeOf(err) == coded.CodeWrongSecret {
 			refused.Store(true)
 		}
 		return p

@@ -147,7 +147,7 @@ func interrupted(err error, step, agents, of int) error {
 	if !errors.As(err, &own) {
 		return fmt.Errorf("%s: %w", how, err)
 	}
-	return &coded.Error{Code: own.Code, Word: own.Word, Msg: how, Hint: own.Hint, Err: err}
+	return &coded.Error{Exit: own.Exit, Code: own.Code, Msg: how, Hint: own.Hint, Err: err}
 }
 
 // done reports whether an agent has completed a step.

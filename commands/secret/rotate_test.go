@@ -132,7 +132,7 @@ func TestRotate(t *testing.T) {
 	}
 	_, err := withDeadAgent.Run(t.Context())
 	var own *coded.Error
-	if !errors.As(err, &own) || own.Code != coded.ExitUnreachable || !strings.Contains(own.Hint, "ha remove n4 --gone") {
+	if !errors.As(err, &own) || own.Exit != coded.ExitUnreachable || !strings.Contains(own.Hint, "ha remove n4 --gone") {
 		t.Errorf("with an agent that is down: %v", err)
 	}
 	if got := c.secrets(); got[0] != old || got[2] != old {

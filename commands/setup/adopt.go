@@ -23,7 +23,7 @@ func (n *node) planAdoption(ctx context.Context, p *Plan, contents string) error
 	if err == nil {
 		err = takeover.CheckJoinRequest(&n.cfg, n.path(configFile))
 	}
-	if coded.Word(err) == coded.CodeOtherCluster && !n.onlyTestSchema() { // before this host gets the cluster's secret
+	if coded.CodeOf(err) == coded.CodeOtherCluster && !n.onlyTestSchema() { // before this host gets the cluster's secret
 		return err
 	}
 	if err != nil || t.Begin != takeover.BeginFound {
@@ -52,14 +52,14 @@ func (n *node) onlyTestSchema() bool {
 // notAdopted returns the refusal of a server with data. cause is why its takeover cannot be planned, or nil.
 func (n *node) notAdopted(contents string, cause error) error {
 	refusal := coded.Refused(coded.CodeNotEmpty, "%s holds %s, so the server is left as it is", n.cfg.MySQL.DataDir, contents)
-	isPartOfTopology := cause == nil || len(n.cfg.Join) > 0 || coded.Word(cause) == coded.CodeIsPrimary
+	isPartOfTopology := cause == nil || len(n.cfg.Join) > 0 || coded.CodeOf(cause) == coded.CodeIsPrimary
 	switch {
 	case n.onlyTestSchema():
 		return refusal.WithHint("If the server is new, start it, run DROP DATABASE test, and run `ha setup` again. Otherwise see `ha takeover`.")
 	case isPartOfTopology:
 		return refusal.WithHint("With this configuration and the server running, `ha takeover` keeps the data of a replica or its source; " +
 			"try it with --dry-run (docs/start/migrate.md). Then run `ha setup` again.")
-	case coded.Word(cause) == coded.CodeMysqldDown:
+	case coded.CodeOf(cause) == coded.CodeMysqldDown:
 		return refusal.WithHint("Start the server as usual, and run `ha setup` again. It reads the running server's settings, as `ha takeover` does.")
 	}
 	return coded.Refused(coded.CodeNotEmpty, "%w: %s", refusal, cause.Error()).

@@ -67,7 +67,7 @@ func (n *node) findCluster(ctx context.Context) (err error) {
 		return nil
 	}
 	n.cluster, err = n.status(ctx, n.cfg.Secret, n.Join)
-	at, wrongSecret := strings.Join(n.Join, ", "), errors.Is(err, wire.ErrWrongSecret) || coded.Word(err) == coded.CodeWrongSecret
+	at, wrongSecret := strings.Join(n.Join, ", "), errors.Is(err, wire.ErrWrongSecret) || coded.CodeOf(err) == coded.CodeWrongSecret
 	switch {
 	case n.member() && (wrongSecret || len(n.cluster.Nodes) > 0 && n.in(&n.cluster) == nil):
 		return coded.Refused(coded.CodeOtherCluster, "this host is already set up, but is not a member of the cluster at %s", at).

@@ -39,7 +39,7 @@ func (h *Host) planRouter(ctx context.Context, r Request) (*Plan, error) {
 	credential, agents := string(stored), setting(string(old), agentSetting)
 	reachesAgents := func() bool { return agents != "" && tryCredential(ctx, credential, strings.Split(agents, ",")) == nil }
 	err := tryCredential(ctx, credential, r.Join)
-	if coded.Word(err) == coded.CodeWrongSecret { // also after `ha secret rotate`
+	if coded.CodeOf(err) == coded.CodeWrongSecret { // also after `ha secret rotate`
 		if reachesAgents() {
 			return nil, coded.Refused(coded.CodeOtherCluster, "this router belongs to the cluster at %s, which still runs", agents).
 				WithHint(moveHint)

@@ -73,7 +73,7 @@ func TestReturnToAClusterWithOtherOptionsIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	plan, values := Takeover{cfg: c, Begin: BeginFound}, map[string]string{"sql_mode": "STRICT_ALL_TABLES", "wait_timeout": "100", "lock_wait_timeout": "5"}
-	if err := plan.compareWithCluster(t.Context(), values, nil); coded.Word(err) != coded.CodeSettingsLost {
+	if err := plan.compareWithCluster(t.Context(), values, nil); coded.CodeOf(err) != coded.CodeSettingsLost {
 		t.Errorf("got %v", err)
 	}
 	if err := plan.compareWithCluster(t.Context(), values, []string{"sql_mode"}); err != nil || len(plan.overridden) != 1 {

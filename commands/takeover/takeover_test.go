@@ -37,7 +37,7 @@ func TestDecide(t *testing.T) {
 		err := plan.decide(mysqlctl.Status{ReadOnly: c.readOnly, DumpThreads: make([]flavor.DumpThread, c.replicas)})
 		got := plan.Begin
 		if err != nil {
-			got = coded.Word(err)
+			got = coded.CodeOf(err)
 		}
 		if got != c.want {
 			t.Errorf("%s: got %s (%v), want %s", c.name, got, err, c.want)

@@ -35,7 +35,7 @@ func TestReplicaWithTemporaryTablesIsNotStopped(t *testing.T) {
 	}
 	run("SET SESSION binlog_format = STATEMENT")
 	run("CREATE TEMPORARY TABLE app.work (id INT)")
-	if err := withoutTemporaryTables(ctx, r.Config, shutDown); err == nil || coded.From(err).Word != coded.CodeNotReady {
+	if err := withoutTemporaryTables(ctx, r.Config, shutDown); err == nil || coded.From(err).Code != coded.CodeNotReady {
 		t.Errorf("with a temporary table: %v", err)
 	}
 	run("DROP TEMPORARY TABLE app.work")

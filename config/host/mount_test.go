@@ -16,7 +16,7 @@ import (
 
 func notMounted(err error) bool {
 	var e *coded.Error
-	return errors.As(err, &e) && e.Word == coded.CodeNotMounted && strings.Contains(e.Hint, "mount ")
+	return errors.As(err, &e) && e.Code == coded.CodeNotMounted && strings.Contains(e.Hint, "mount ")
 }
 
 // An unmounted disk that was used before, or that /etc/fstab lists, is not treated as an empty directory.

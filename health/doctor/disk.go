@@ -28,7 +28,7 @@ const (
 // missingDisk reports a required disk that is not mounted.
 func (h *Host) missingDisk() []finding {
 	if e := (*coded.Error)(nil); errors.As(h.Missing(), &e) {
-		return []finding{{code: e.Word, text: e.Error(), do: e.Hint}}
+		return []finding{{code: e.Code, text: e.Error(), do: e.Hint}}
 	}
 	return nil
 }

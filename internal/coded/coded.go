@@ -23,10 +23,10 @@ const (
 )
 
 // Error is an error for an operator or a script to act on. Msg describes the problem,
-// Hint suggests a fix, and Word is the stable HA- code.
+// Hint suggests a fix, and Code is the stable HA- code.
 type Error struct {
-	Code int    `json:"code"` // exit code
-	Word string `json:"word,omitempty"`
+	Exit int    `json:"code"` // the exit code; the JSON names are those of the first release
+	Code string `json:"word,omitempty"`
 	Msg  string `json:"msg"`
 	Hint string `json:"hint,omitempty"`
 	Err  error  `json:"-"` // the cause; Error includes its text
@@ -47,7 +47,7 @@ func (e *Error) Error() string {
 func (e *Error) Unwrap() error { return e.Err }
 
 // ExitCode returns the process exit code for this error.
-func (e *Error) ExitCode() int { return e.Code }
+func (e *Error) ExitCode() int { return e.Exit }
 
 // WithHint returns a copy of the error with a hint.
 func (e *Error) WithHint(format string, args ...any) *Error {
@@ -60,7 +60,7 @@ func (e *Error) WithHint(format string, args ...any) *Error {
 func Errorf(code int, format string, args ...any) *Error {
 	// Msg stays empty, because err already contains the whole formatted text.
 	err := fmt.Errorf(format, args...)
-	return &Error{Code: code, Err: err}
+	return &Error{Exit: code, Err: err}
 }
 
 // Failed returns an error with exit code 1.
@@ -72,7 +72,7 @@ func Usage(format string, args ...any) *Error { return Errorf(ExitUsage, format,
 // Refused returns an error for an unsafe or forbidden operation. The argument word is its HA- code.
 func Refused(word, format string, args ...any) *Error {
 	e := Errorf(ExitRefused, format, args...)
-	e.Word = word
+	e.Code = word
 	return e
 }
 
@@ -91,16 +91,16 @@ func Busy(format string, args ...any) *Error { return Errorf(ExitBusy, format, a
 // Coded returns an error with exit code 1. The argument word is its HA- code.
 func Coded(word, format string, args ...any) *Error {
 	e := Errorf(ExitFailed, format, args...)
-	e.Word = word
+	e.Code = word
 	return e
 }
 
-// Word returns the first HA- code in err's chain, or "".
-func Word(err error) string {
+// CodeOf returns the first HA- code in err's chain, or "".
+func CodeOf(err error) string {
 	var e *Error
 	for errors.As(err, &e) {
-		if e.Word != "" {
-			return e.Word
+		if e.Code != "" {
+			return e.Code
 		}
 		err = e.Err
 	}
@@ -121,9 +121,9 @@ func ExitCode(err error) int {
 
 // From converts err to the form that is sent to another process: its exit code, full message, HA- code and hint.
 func From(err error) Error {
-	e := Error{Code: ExitCode(err), Msg: err.Error()}
+	e := Error{Exit: ExitCode(err), Msg: err.Error()}
 	if own, ok := errors.AsType[*Error](err); ok {
-		e.Word, e.Hint = own.Word, own.Hint
+		e.Code, e.Hint = own.Code, own.Hint
 	}
 	return e
 }

@@ -62,7 +62,7 @@ func TestAnyRecipientDecrypts(t *testing.T) {
 		r, err := c.file.Decrypt(bytes.NewReader(sealed.Bytes()), "the backup")
 		checked := c.file.Opens(to, "the backup")
 		if !c.opens {
-			if coded.Word(err) != coded.CodeBackupKey || coded.Word(checked) != coded.CodeBackupKey || strings.Contains(err.Error(), first[20:40]) {
+			if coded.CodeOf(err) != coded.CodeBackupKey || coded.CodeOf(checked) != coded.CodeBackupKey || strings.Contains(err.Error(), first[20:40]) {
 				t.Errorf("%s: Decrypt: %v; Opens: %v", name, err, checked)
 			}
 			continue

@@ -176,7 +176,7 @@ func TestRequired(t *testing.T) {
 	wait := b.take(1)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if err := wait(ctx); coded.Word(err) != coded.CodeAddressNotMoved {
+	if err := wait(ctx); coded.CodeOf(err) != coded.CodeAddressNotMoved {
 		t.Errorf("%v", err)
 	}
 	again := b.take(1) // the order is repeated
@@ -193,18 +193,18 @@ func TestRequired(t *testing.T) {
 func TestFailedCommandIsRetried(t *testing.T) {
 	b := begin(t, t.TempDir(), config.Address{Command: sh(logCall + "; echo no route; [ -e $DIR/go ]"), Required: true, Retries: new(1)})
 	err := b.take(7)(t.Context())
-	if coded.Word(err) != coded.CodeAddressNotMoved || !strings.Contains(err.Error(), "no route") || b.log() != "promote a0 7, promote a0 7" {
+	if coded.CodeOf(err) != coded.CodeAddressNotMoved || !strings.Contains(err.Error(), "no route") || b.log() != "promote a0 7, promote a0 7" {
 		t.Errorf("%v, %s", err, b.log())
 	}
 	if p := b.Problems(); len(p) != 1 || p[0].Code != coded.CodeAddressNotMoved || !strings.Contains(p[0].Text, "address a0 was not moved to this node: exit status 1: no route") {
 		t.Errorf("%+v", p)
 	}
 	// Another failure doubles the backoff, so that a slow command is not mistaken for it.
-	if err := b.take(7)(t.Context()); coded.Word(err) != coded.CodeAddressNotMoved {
+	if err := b.take(7)(t.Context()); coded.CodeOf(err) != coded.CodeAddressNotMoved {
 		t.Errorf("%v", err)
 	}
 	began := time.Now()
-	if err := b.take(7)(t.Context()); coded.Word(err) != coded.CodeAddressNotMoved || time.Since(began) > minBackoff*3/2 {
+	if err := b.take(7)(t.Context()); coded.CodeOf(err) != coded.CodeAddressNotMoved || time.Since(began) > minBackoff*3/2 {
 		t.Errorf("again: %v after %s", err, time.Since(began))
 	}
 	if err := os.WriteFile(b.mark("go"), nil, 0o600); err != nil {
@@ -232,7 +232,7 @@ func TestCheck(t *testing.T) {
 	b.stop()
 
 	b = begin(t, t.TempDir(), config.Address{Command: sh("true"), Check: sh("echo elsewhere; false"), Required: true, Timeout: 2 * time.Second})
-	if err := b.take(1)(t.Context()); coded.Word(err) != coded.CodeAddressNotMoved || !strings.Contains(err.Error(), "the check reports that the address does not point to this node") || !strings.Contains(err.Error(), "elsewhere") {
+	if err := b.take(1)(t.Context()); coded.CodeOf(err) != coded.CodeAddressNotMoved || !strings.Contains(err.Error(), "the check reports that the address does not point to this node") || !strings.Contains(err.Error(), "elsewhere") {
 		t.Errorf("%v", err)
 	}
 }

@@ -69,7 +69,7 @@ func (svc *Service) Recover(ctx context.Context, ask api.AskRecover) (api.Recove
 		doc.Begun = no == nil
 	}
 	if no != nil {
-		doc.Exit, doc.Code, doc.Text, doc.Next = no.Code, no.Word, no.Error(), no.Hint
+		doc.Exit, doc.Code, doc.Text, doc.Next = no.Exit, no.Code, no.Error(), no.Hint
 	}
 	return doc, nil
 }
@@ -129,7 +129,7 @@ func (svc *Service) giveUp(ctx context.Context, r *survey) *coded.Error {
 
 func recovering(by string) *coded.Error {
 	e := coded.Busy("%s is recovering the cluster", by).WithHint("follow the recovery with `ha status`, or try again in %s", raftnode.PromiseDuration)
-	e.Word = coded.CodeInProgress
+	e.Code = coded.CodeInProgress
 	return e
 }
 
@@ -158,12 +158,12 @@ func (svc *Service) survivor(ctx context.Context, ask api.AskSurvivor) (api.Surv
 	}
 	if ask.By != "" {
 		if busy := svc.conn.Raft.Promise(string(ask.By)); busy != "" {
-			st := svc.Cluster.State()
+			st := svc.Cluster.CachedState()
 			s.Busy = st.Name(raftfsm.NodeID(busy))
 		}
 	}
 	if len(ask.Reach) > 0 {
-		st := svc.Cluster.State()
+		st := svc.Cluster.CachedState()
 		s.Reached = svc.probeHosts(ctx, slices.DeleteFunc(slices.Clone(st.Members), func(m raftfsm.Member) bool { return !slices.Contains(ask.Reach, m.ID) }))
 	}
 	return s, nil

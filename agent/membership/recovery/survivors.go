@@ -40,7 +40,7 @@ type survey struct {
 
 // survey finds the surviving and the lost hosts. Every agent that responds is asked to probe the hosts that do not.
 func (svc *Service) survey(ctx context.Context) *survey {
-	r := &survey{svc: svc, state: svc.Cluster.State(), lastSeen: svc.conn.Raft.LastSeen(), reached: map[raftfsm.NodeID]string{}}
+	r := &survey{svc: svc, state: svc.Cluster.CachedState(), lastSeen: svc.conn.Raft.LastSeen(), reached: map[raftfsm.NodeID]string{}}
 	r.members = slices.Clone(r.state.Members)
 	for _, s := range svc.conn.Raft.Servers() { // a node that is being removed still votes
 		if _, member := r.state.Member(raftfsm.NodeID(s.ID)); !member {

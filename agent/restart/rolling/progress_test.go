@@ -18,7 +18,7 @@ type laggingCluster struct {
 	err    error
 }
 
-func (*laggingCluster) State() raftfsm.State { return raftfsm.State{} }
+func (*laggingCluster) CachedState() raftfsm.State { return raftfsm.State{} }
 
 func (c *laggingCluster) LatestState(context.Context) (raftfsm.State, error) { return c.latest, c.err }
 

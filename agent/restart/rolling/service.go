@@ -58,7 +58,7 @@ func (s *service) Routes(mux *http.ServeMux) {
 }
 
 func (s *service) progress(ctx context.Context) (api.Rolling, error) {
-	state := s.env.Cluster.State()
+	state := s.env.Cluster.CachedState()
 	if r := api.RollingOf(&state); r.State == api.RollingRunning {
 		return r, nil
 	}

@@ -86,7 +86,7 @@ func (s step) awaitRestart(ctx context.Context, n *api.RollingNode, m raftfsm.Me
 		n.State = api.RollingPlanned
 		return blocked(d.Failed)
 	case d.Failed != "":
-		return &coded.Error{Code: d.Exit, Word: d.Code, Msg: n.Name + ": " + d.Failed, Hint: d.Hint}
+		return &coded.Error{Exit: d.Exit, Code: d.Code, Msg: n.Name + ": " + d.Failed, Hint: d.Hint}
 	}
 	n.State = api.RollingRejoining
 	return nil
@@ -128,7 +128,7 @@ func (s step) awaitSwitchover(ctx context.Context) error {
 		sw.Target, sw.Failures = "", sw.Failures+1
 		return blocked(out.Text)
 	default:
-		return &coded.Error{Code: cmp.Or(out.Exit, coded.ExitFailed), Word: out.Code, Msg: out.Text,
+		return &coded.Error{Exit: cmp.Or(out.Exit, coded.ExitFailed), Code: out.Code, Msg: out.Text,
 			Hint: "Run `ha switchover`, and then `ha mysqld restart " + s.Primary + "`."}
 	}
 }
