@@ -75,6 +75,7 @@ type lacked struct {
 	settings map[string]string // those that can be cluster-wide, by key
 	myCnf    []string          // those that can only be in my.cnf, such as init_connect
 	setOnly  []string          // variables without an option
+	hidden   []string          // values with which the original's host overrode a cluster-wide setting
 }
 
 func lackedOptions(original ClusterRecord, host map[string]string) lacked {
@@ -90,10 +91,12 @@ func lackedOptions(original ClusterRecord, host map[string]string) lacked {
 	}
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		key, setting := config.OptionPrefix+name, cmp.Or(wanted[name], config.EmptyValue)
-		_, wasShared := original.Settings[settings.Hosts][key]
+		shared, wasShared := original.Settings[settings.Hosts][key]
 		_, refused := new(config.Config).SharedOptions(map[string]string{key: setting})
 		own, has := host[name]
 		switch {
+		case wasShared && !mysqlctl.SameOptionValue(shared, setting):
+			out.hidden = append(out.hidden, name+"="+setting+" (cluster-wide: "+shared+")")
 		case wasShared, variable.FixedDefault(name) != "", has && mysqlctl.SameOptionValue(own, wanted[name]):
 		case variable.DefaultWithoutOption(name) != "":
 			out.setOnly = append(out.setOnly, name+"="+setting)
@@ -139,6 +142,10 @@ func (r *Restore) checkOptions(ctx context.Context, m *xtra.Manifest) error {
 	if len(missing.setOnly) > 0 {
 		r.note("warning: the original had these variables, which you must set again with SET GLOBAL: " + strings.Join(missing.setOnly, ", "))
 	}
+	if len(missing.hidden) > 0 {
+		r.note("warning: the original's server had other values than its cluster-wide settings, which the new cluster gets; " +
+			"`ha config set` changes them: " + strings.Join(missing.hidden, ", "))
+	}
 	if len(missing.myCnf) == 0 {
 		return nil
 	}
@@ -178,14 +185,34 @@ func ChangedVariables(then, now map[string]string) (changes []string) {
 
 // inheritedRecord returns the original's latest record, with the options that this host lacks among its settings.
 func (r *Restore) inheritedRecord(ctx context.Context, m *Restored) ClusterRecord {
-	record := r.catalog.records[r.chosen.Cluster]
-	values := lackedOptions(r.lastServer(&m.Manifest), r.hostOptions(ctx)).settings
-	if len(values) == 0 {
+	record, host := r.catalog.records[r.chosen.Cluster], r.hostOptions(ctx)
+	values := lackedOptions(r.lastServer(&m.Manifest), host).settings
+	all := merged(values, record.Settings[settings.Hosts])
+	const scheduler = "event_scheduler"
+	// A copy's events would repeat what the original's do, so a host that has turned them off keeps them off.
+	if own, has := host[scheduler]; has && !mysqlctl.SameOptionValue(own, "ON") && all[config.OptionPrefix+scheduler] != "" {
+		r.note("event_scheduler stays " + own + ", as this host has it")
+		delete(values, config.OptionPrefix+scheduler)
+		delete(all, config.OptionPrefix+scheduler)
+	} else if len(values) == 0 {
 		return record
 	}
-	r.note("the new cluster gets these options of the original's hosts as cluster-wide settings: " + strings.Join(slices.Sorted(maps.Keys(values)), ", "))
-	record.Settings = merged(record.Settings, map[string]map[string]string{settings.Hosts: merged(values, record.Settings[settings.Hosts])})
+	if len(values) > 0 {
+		r.note("the new cluster gets these options of the original's hosts as cluster-wide settings: " + describeInherited(values, host))
+	}
+	record.Settings = merged(record.Settings, map[string]map[string]string{settings.Hosts: all})
 	return record
+}
+
+// describeInherited lists the keys of settings, each with the value of the host that it overrides.
+func describeInherited(values, host map[string]string) string {
+	keys := slices.Sorted(maps.Keys(values))
+	for i, key := range keys {
+		if own, has := host[strings.TrimPrefix(key, config.OptionPrefix)]; has && !mysqlctl.SameOptionValue(own, values[key]) {
+			keys[i] += " (in place of this host's " + own + ")"
+		}
+	}
+	return strings.Join(keys, ", ")
 }
 
 // travellingOptions returns the settings of a cluster that is only a copy: the options of the data and the application.

@@ -18,7 +18,7 @@ func ComparedVariables() (names []string) {
 	for _, group := range variable.Compared {
 		names = append(names, group.Names...)
 	}
-	return names
+	return append(names, "version")
 }
 
 // Differences compares the global variables of several nodes, which are given by node name.
@@ -44,7 +44,11 @@ type difference struct {
 }
 
 func differing(nodes map[string]map[string]string) (found []difference) {
+	oneVersion := len(holdersOf("version", nodes)) == 1
 	for _, group := range variable.Compared {
+		if group.SameVersion && !oneVersion {
+			continue
+		}
 		for _, name := range group.Names {
 			if holders := holdersOf(name, nodes); len(holders) > 1 {
 				found = append(found, difference{name, group.Effect, group.Advisory, holders})

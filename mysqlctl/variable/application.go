@@ -1,6 +1,9 @@
 package variable
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 var application = strings.Fields(`
 	sql_mode time_zone default_time_zone system_time_zone transaction_isolation tx_isolation autocommit completion_type
@@ -57,12 +60,25 @@ type Group struct {
 	Effect string
 	// Advisory means that hosts may differ on purpose.
 	Advisory bool
-	Names    []string
+	// SameVersion means that the defaults may differ between versions, so that only servers of one version are compared.
+	SameVersion bool
+	Names       []string
 }
 
-// Compared lists the variables that should be equal on all servers that can be the primary. It leaves out those whose
-// defaults differ between versions without an effect on clients.
-var Compared = []Group{
+// Compared lists the variables that should be equal on all servers that can be the primary.
+var Compared = append(comparedAlways, Group{Effect: "the application can behave differently", SameVersion: true, Names: otherApplication()})
+
+// otherApplication returns the application's variables that no group names, so that a new one is compared by default.
+func otherApplication() []string {
+	// The first has its own check, the second is only an option, and the third differs on purpose.
+	named := []string{"event_scheduler", "default_time_zone", "auto_increment_offset"}
+	for _, group := range comparedAlways {
+		named = append(named, group.Names...)
+	}
+	return slices.DeleteFunc(slices.Clone(application), func(name string) bool { return slices.Contains(named, name) })
+}
+
+var comparedAlways = []Group{
 	{Effect: "the same statements can give other results or errors", Names: strings.Fields(`sql_mode time_zone system_time_zone
 		character_set_server collation_server lower_case_table_names transaction_isolation tx_isolation autocommit
 		explicit_defaults_for_timestamp auto_increment_increment default_storage_engine innodb_strict_mode
