@@ -189,6 +189,8 @@ func mode(n api.NodeStatus) string {
 	switch {
 	case n.Mysqld != "running":
 		return "-"
+	case n.Agent != "up" && n.SeenMS < 0: // only its replicas show that it runs
+		return "unknown"
 	case n.ReadOnly:
 		return "read only"
 	}

@@ -1,5 +1,5 @@
-// This file reports a primary that refuses clients because of max_connections. The agent's own sessions stay open, so
-// no poll notices that.
+// This file reports a primary, or a possible successor, that refuses clients because of max_connections. The agent's own
+// sessions stay open, so no poll notices that.
 
 package localdb
 
@@ -42,9 +42,12 @@ func (svc *connections) Run(ctx context.Context) error {
 	return nil
 }
 
-// read returns nil unless this node is the primary and its mysqld answers.
+// read returns nil unless this node is or may become the primary, and its mysqld answers.
 func (svc *connections) read(ctx context.Context) *mysqlctl.ConnectionUse {
-	if svc.Cluster.CachedState().Primary != svc.ID || !svc.MysqldRuns() {
+	s := svc.Cluster.CachedState()
+	self, _ := s.Member(svc.ID)
+	matters := s.Primary == svc.ID || mayBePromoted(self)
+	if !matters || !svc.MysqldRuns() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, connectionsInterval)

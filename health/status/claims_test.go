@@ -42,8 +42,11 @@ func TestFaultsNeedNoIssue(t *testing.T) {
 		"a new mysqld state":  func(_ *raftfsm.Report, r *Seen) { r.Report.Mysqld = "odd" },
 		"silent":              func(_ *raftfsm.Report, r *Seen) { r.Age = time.Minute },
 		"no replica attached": func(p *raftfsm.Report, _ *Seen) { p.Attached = nil },
-		"semi-sync off":       func(p *raftfsm.Report, _ *Seen) { p.SourceOn = false },
-		"commits wait":        func(p *raftfsm.Report, _ *Seen) { p.Waiting, p.WaitingFor = 1, time.Minute },
+		"a successor is full": func(_ *raftfsm.Report, r *Seen) {
+			r.Report.Problems = []raftfsm.Problem{{Code: coded.CodeConnections}}
+		},
+		"semi-sync off": func(p *raftfsm.Report, _ *Seen) { p.SourceOn = false },
+		"commits wait":  func(p *raftfsm.Report, _ *Seen) { p.Waiting, p.WaitingFor = 1, time.Minute },
 		"a stray acker": func(p *raftfsm.Report, _ *Seen) {
 			p.Attached = append(p.Attached, "44444444-4444-4444-4444-444444444444")
 		},

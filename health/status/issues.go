@@ -142,7 +142,11 @@ func (b *statusBuilder) primaryIssues() {
 		} else if s.Policy.Paused {
 			next = advice{text: "ha resume, ha failover, or start " + b.primary.Name}
 		}
-		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", next, "%s is the primary but does not accept writes", b.primary.Name)
+		state := "does not accept writes"
+		if !b.up(s.Primary) && b.mysqldSeenByOthers(b.primary) {
+			state = "its agent is down: its mysqld may still accept writes"
+		}
+		b.advisedIssue(api.Critical, coded.CodeNoPrimary, "", next, "%s is the primary but %s", b.primary.Name, state)
 		b.blockedIssue(missing)
 	case s.Phase != raftfsm.PhaseSettled:
 		b.issue(api.Warning, coded.CodeChanging, "", "", "the primary is being changed (epoch %d, phase %s)%s", s.Epoch, s.Phase, why)

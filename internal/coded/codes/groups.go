@@ -385,8 +385,9 @@ var Groups = []Group{
 				"and `ha doctor` also when this host's fsync is slow. This is advice: it changes no exit code and sends no notification.",
 			"For faster commits: `ha config set acks_by=agent`. With MariaDB, first upgrade all agents to release 0.4.0. " +
 				"Agents never acknowledge an encrypted binary log: use faster disks or, with MySQL, `compress_log`."},
-		{"HA-CONNECTIONS", StopsClients,
-			"The primary refuses clients because it has reached `max_connections`, or that leaves too few connections for the agent and the replicas.",
+		{"HA-CONNECTIONS", StopsHost,
+			"The primary or a possible successor refuses clients because it has reached `max_connections`, " +
+				"or that leaves too few connections for the agent and the replicas.",
 			"End idle or stuck sessions, or raise it: `ha config set mysql.options.max_connections=N`."},
 	}},
 	{"Changing the secret", []Code{
@@ -554,9 +555,10 @@ var Groups = []Group{
 		{"HA-VARIABLE", Explains, "A system variable of `mysql.primary_variables` or `mysql.replica_variables` is not set.",
 			"Correct the variable in the agent's configuration, then restart the agent."},
 		{"HA-WRITES-LOCKED", StopsClients,
-			"Writes on the primary have waited for several seconds for a session's `FLUSH TABLES WITH READ LOCK` or, on MariaDB, " +
+			"Writes on the primary have waited for about ten seconds for a session's `FLUSH TABLES WITH READ LOCK` or, on MariaDB, " +
 				"`BACKUP STAGE BLOCK_COMMIT`. This does not cause a failover.",
-			"Wait if a backup is about to finish. Otherwise end the session named in the message with `KILL`."},
+			"Wait if a backup is about to finish. Otherwise end the session named in the message with `KILL`. " +
+				"If sessions are then `Waiting for table flush`, end the long query on their table too."},
 		{"HA-REFUSES-WRITES", StopsClients,
 			"`transaction_read_only` or `innodb_force_recovery` is set, so clients cannot write even while the node is the primary. " +
 				"A switchover to it is refused.",
