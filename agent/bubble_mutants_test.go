@@ -44,8 +44,8 @@ var mutants = []mutant{
 	{"forgets how far the log reaches", "acks/agentlog/files.go", "	durable, err := l.marks.Durable()\n",
 		"	durable, err := l.marks.Durable()\n	if FAULT { durable, err = logstore.Extent{}, nil }\n", lostRows},
 	{"a damaged log is replaced silently", "acks/agentlog/verify.go", "if l.cfg.OnLost != nil {", "if l.cfg.OnLost != nil && !FAULT {", lostRows},
-	{"a sealed witness reports no rows", "node/witness.go", "	case raftfsm.OpSeal:\n		if err := l.Seal(); err != nil {",
-		"	case raftfsm.OpSeal:\n		if FAULT { a.Running = true; _, a.ServerUUID = l.Position(); return nil }\n		if err := l.Seal(); err != nil {", lostRows},
+	{"a sealed witness reports no rows", "node/witness.go", "	case raftfsm.OpSeal:\n",
+		"	case raftfsm.OpSeal:\n		if FAULT { a.Running = true; _, a.ServerUUID = l.Position(); return nil }\n", lostRows},
 
 	// Acknowledging for mysqld.
 	{"the position omits the agent's log", "acks/acks.go", "	if s.owner.text() != pos.ServerUUID {\n		return gtid.Set{}",

@@ -162,6 +162,49 @@ func TestBubbleAgentsReturnAfterTheLastResort(t *testing.T) {
 	}
 }
 
+// Whatever the order in which the agents return and crash again, no row is lost while the primary's mysqld can be asked.
+// Once the cluster has recorded what it found, that mysqld may die too.
+func TestBubbleLastResortInRandomOrders(t *testing.T) {
+	for seed := range 30 {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			inHistory(t, seed, clusterShapes[seed%len(clusterShapes)], func(h *history) {
+				primary, _ := h.calm()
+				if h.random.IntN(2) == 0 { // the ack set shrinks, perhaps to the witness
+					h.cutPower(pick(h, slices.DeleteFunc(h.servers(), func(host *bubbleHost) bool { return host == primary })...))
+					h.pass(20 * time.Second)
+				}
+				h.lastResortOn(primary)
+				if h.random.IntN(2) == 0 { // the replicas never catch up
+					for _, host := range h.servers() {
+						host.db.Set(func(s *nodetest.State) { s.Receiving = false })
+					}
+				}
+				returning := pick(h, h.members, h.membersExcept(primary))
+				for range 10 {
+					h.bootOrKill(pick(h, returning...), primary)
+					h.pass(time.Duration(h.random.Int64N(int64(pick(h, time.Second, 8*time.Second)))))
+				}
+			})
+		})
+	}
+}
+
+func (h *history) bootOrKill(host, primary *bubbleHost) {
+	switch c, state := h.coordinator(); {
+	case c != nil && state.Unacked && h.random.IntN(2) == 0:
+		h.note("%s: cut the power, and restart the coordinator", primary.name)
+		h.cutPower(primary)
+		h.restartAgent(c)
+	case host.alive() && (host == primary || h.random.IntN(3) == 0):
+		h.note("%s: kill the agent", host.name)
+		h.killAgent(host)
+	case !host.alive():
+		h.note("%s: start the agent", host.name)
+		h.boot(host)
+	}
+}
+
 func (h *history) bootAll(hosts []*bubbleHost) {
 	for _, host := range hosts {
 		h.boot(host)
@@ -170,6 +213,11 @@ func (h *history) bootAll(hosts []*bubbleHost) {
 
 func (h *history) takeLastResort() (primary *bubbleHost) {
 	primary, _ = h.calm()
+	h.lastResortOn(primary)
+	return primary
+}
+
+func (h *history) lastResortOn(primary *bubbleHost) {
 	// Only a real server saves its source's certificate for the next agent.
 	h.policy(func(p *raftfsm.Policy) { p.SourceTLS = raftfsm.TLSAny })
 	h.killAll()
@@ -183,7 +231,6 @@ func (h *history) takeLastResort() (primary *bubbleHost) {
 	if len(h.acked(released)) == 0 {
 		h.t.Fatal("commits still wait")
 	}
-	return primary
 }
 
 func TestBubbleAllowDataLossCoversALostLog(t *testing.T) {

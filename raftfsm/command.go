@@ -39,6 +39,7 @@ const (
 	CmdBreak          Kind = "break"          // the primary has data that replication cannot propagate (fitness_breaks.go)
 	CmdGaps           Kind = "gaps"           // record which members lack data that are in no binary log (fitness_gaps.go)
 	CmdFinal          Kind = "final"          // record the final position of a primary that was stopped cleanly, in Floor
+	CmdUnacked        Kind = "unacked"        // record that the primary has committed without acknowledgements (failover_unattended.go)
 	CmdRollback       Kind = "rollback"       // begin a new history, because the primary lacks stored transactions; Why names the stored history
 	CmdLevel          Kind = "level"          // all agents support a new feature level
 )

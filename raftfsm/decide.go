@@ -12,7 +12,7 @@ func Decide(s State, v View) Decision {
 		d.reconcileExternal()
 	case s.Phase == PhaseNone:
 		d.openFirstEpoch()
-	case d.recordBreak(), d.recordRollback(), d.recordFinal():
+	case d.recordBreak(), d.recordRollback(), d.recordFinal(), d.failover.recordUnacked():
 	case s.Phase == PhaseRevoke:
 		d.failover.skipEmptyMembers()
 		d.failover.closeEpoch()

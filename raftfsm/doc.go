@@ -32,6 +32,6 @@
 //	policy, events           the settings of `ha config set`, and the history of `ha events`
 //	level, legacy_*          compatibility with older releases
 //
-// Comments refer to the rules R1 to R12 and the promises S1 to S8 of docs/design/safety.md. A is the ack set, and k
+// Comments refer to the rules R1 to R13 and the promises S1 to S8 of docs/design/safety.md. A is the ack set, and k
 // is the number of acknowledgements that a commit waits for.
 package raftfsm

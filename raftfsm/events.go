@@ -196,6 +196,8 @@ func (s *State) eventText(before *State, c Command) string {
 		return s.rebuildEventText(c, because)
 	case CmdFinal:
 		return s.Name(s.Primary) + " has stopped cleanly, and its final position is recorded"
+	case CmdUnacked:
+		return s.Name(s.Primary) + " has committed without acknowledgements, so the failover needs that node"
 	case CmdBreak:
 		return s.breakEventText(before, c)
 	case CmdNote:

@@ -140,7 +140,7 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 		}
 		ask := Order{To: m.ID, Op: OpSeal, Former: !acker, Discard: d.mayRemoveNoOps(m.ID)}
 		ask.Damaged = d.lossAllowed() && d.sealsDamaged(m.ID)
-		if acker && !m.Witness && d.primaryUnattended() {
+		if acker && d.asksPrimary(m.ID) {
 			ask.Source = d.primarySource(m)
 		}
 		if m.ID == d.s.Primary && d.startedToSeal() {
@@ -309,12 +309,6 @@ func (d failoverPlanner) lossAllowed() bool {
 // levelSealOptions is the first level whose agents know Order.Damaged and Order.Source in an order to seal.
 const levelSealOptions = 5
 
-// primaryUnattended reports whether the primary may have run while all agents were down, because its own has not reported
-// to this coordinator. An operator may then have let it commit without acknowledgements, so the ackers ask it.
-func (d failoverPlanner) primaryUnattended() bool {
-	return d.s.At(levelSealOptions) && d.s.K > 0 && d.v.Node(d.s.Primary).Report == nil
-}
-
 // sealsDamaged reports whether a member can be sealed only by giving up what its agent's damaged log has lost.
 func (d failoverPlanner) sealsDamaged(id NodeID) bool {
 	r := d.v.Node(id).Report
@@ -322,19 +316,15 @@ func (d failoverPlanner) sealsDamaged(id NodeID) bool {
 }
 
 // committedUnacked reports whether the old primary may have confirmed commits to clients that no acker has
-// received. Either the primary has reported that or an acker outside the cluster, or its ackers were shut down first,
-// in which case its own shutdown may have returned OK for all waiting commits.
+// received. The primary has reported that or an acker outside the cluster, it was found so (failover_unattended.go), or
+// its ackers were shut down first, in which case its own shutdown may have returned OK for all waiting commits.
 func (d failoverPlanner) committedUnacked() bool {
 	r := d.v.Node(d.s.Primary).Report
 	reported := r != nil && r.Token.Epoch == d.s.Epoch && (reportsUnacked(r) || d.s.outsiderAcknowledges(r))
 	if reported || DecodeCause(d.s.Cause, d.s.Why) == CauseAnswered {
 		return true
 	}
-	foundItAsync := func(a Acker) bool {
-		answer := okAnswer(d.v.Node(a.Node).lastOrder(OpSeal).inPhase(d.s))
-		return answer != nil && answer.SourceAsync
-	}
-	if d.foundAsync(d.v.Node(d.s.Primary)) || slices.ContainsFunc(d.s.Ackers, foundItAsync) {
+	if d.s.Unacked || d.foundCommitsAlone() {
 		return true
 	}
 	left := 0

@@ -76,19 +76,32 @@ func (d failoverPlanner) promoteFirstReady() {
 		return
 	}
 	d.recheck(time.Second) // preparation may take longer than estimated
-	for _, c := range cands[1:] {
-		if !d.slow(c, required) {
-			d.prepare(c, required)
-			d.explain("epoch %d is closed; %s has to apply %s, so %s is being prepared as well", d.s.Epoch,
-				cands[0].m.Name, d.v.Node(cands[0].m.ID).BacklogText(), c.m.Name)
-			return
-		}
+	if c, found := d.quickerThanBest(cands, required); found {
+		d.prepare(c, required)
+		d.explain("epoch %d is closed; %s has to apply %s, so %s is being prepared as well", d.s.Epoch,
+			cands[0].m.Name, d.v.Node(cands[0].m.ID).BacklogText(), c.m.Name)
+		return
 	}
 	backlog := d.v.Node(cands[0].m.ID).BacklogText()
 	if backlog != "" {
 		backlog = ": " + backlog
 	}
 	d.explain("epoch %d is closed; %s is applying its relay log%s", d.s.Epoch, cands[0].m.Name, backlog)
+}
+
+// quickerThanBest returns the next candidate that is not slow, or else the running one whose backlog is shorter than the best's.
+func (d failoverPlanner) quickerThanBest(cands []sealed, required requirement) (sealed, bool) {
+	if c, found := find(cands[1:], func(c sealed) bool { return !d.slow(c, required) }); found {
+		return c, true
+	}
+	quickest := cands[0]
+	for _, c := range cands[1:] {
+		n := d.v.Node(c.m.ID)
+		if c.a.Running && !delayed(n.Report) && n.Drain() < d.v.Node(quickest.m.ID).Drain() {
+			quickest = c
+		}
+	}
+	return quickest, cands[0].a.Running && quickest.m.ID != cands[0].m.ID
 }
 
 // sealedSoFar returns the members that have answered this epoch's seal order.

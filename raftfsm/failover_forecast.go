@@ -152,14 +152,6 @@ type successor struct {
 	after time.Duration
 }
 
-// delay returns the time that counts against a successor. A failover waits for a backlog of up to drainTimeout.
-func (c successor) delay() time.Duration {
-	if c.after <= drainTimeout {
-		return 0
-	}
-	return c.after
-}
-
 // likelySuccessors returns the names of the candidates that nothing but their final positions would tell apart. The
 // position counts before zone and priority, so the time is that of the slowest candidate that it could favor.
 func (d failoverPlanner) likelySuccessors(f []sealed) (next []string, after time.Duration) {
@@ -170,13 +162,25 @@ func (d failoverPlanner) likelySuccessors(f []sealed) (next []string, after time
 			able = append(able, successor{c, after})
 		}
 	}
-	possible := firstOf(able, func(a, b successor) int {
-		return cmp.Or(cmp.Compare(a.delay(), b.delay()), d.compareCondition(a.sealed, b.sealed, nothing))
-	})
+	if len(able) == 0 {
+		return nil, 0
+	}
+	// A failover waits for a backlog of up to drainTimeout. If all are longer, it takes the candidate that is ready first,
+	// and the estimates are rough.
+	quickest := slices.MinFunc(able, func(a, b successor) int { return cmp.Compare(a.after, b.after) }).after
+	limit := drainTimeout
+	if quickest > drainTimeout {
+		limit = 2 * quickest
+	}
+	able = slices.DeleteFunc(able, func(c successor) bool { return c.after > limit })
+	possible := firstOf(able, func(a, b successor) int { return d.compareCondition(a.sealed, b.sealed, nothing) })
 	for _, c := range possible {
 		if c.after >= immediateTakeover {
 			after = max(after, c.after)
 		}
+	}
+	if quickest > drainTimeout {
+		after = quickest
 	}
 	zones := d.s.Policy.PrimaryZones
 	preferred := firstOf(possible, func(a, b successor) int {
@@ -189,11 +193,8 @@ func (d failoverPlanner) likelySuccessors(f []sealed) (next []string, after time
 	return next, after
 }
 
-// firstOf returns the successors that share the first place in an order.
+// firstOf returns the successors that share the first place in an order. There must be at least one.
 func firstOf(all []successor, order func(a, b successor) int) []successor {
-	if len(all) == 0 {
-		return nil
-	}
 	first := slices.MinFunc(all, order)
 	return slices.DeleteFunc(slices.Clone(all), func(c successor) bool { return order(c, first) != 0 })
 }

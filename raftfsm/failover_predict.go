@@ -48,13 +48,20 @@ func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
 	}
 	if !d.failover.fullyClosed(f) {
 		out.Why = fmt.Sprintf("epoch %d cannot be closed without %s", s.Epoch, d.failover.neededToClose(ids(f)))
-		if d.failover.closed(f) {
+		foundAlone := s.Unacked || d.failover.foundCommitsAlone()
+		switch {
+		case foundAlone:
+			failures = append(failures, "it has committed without acknowledgements while its agent was down, and may still do so")
+		case d.failover.closed(f):
 			failures = append(failures, "it may have confirmed commits that no replica received, for example while it was shut down")
 		}
 		if len(failures) > 0 {
 			out.Why += ": " + strings.Join(failures, "; ")
 		}
 		out.Advice = "bring back " + d.failover.neededToClose(ids(f))
+		if foundAlone {
+			out.Advice = "start the agent on " + s.Name(s.Primary) + ", and force no failover while its mysqld runs"
+		}
 		return out, true
 	}
 	if !d.failover.deadEnd(f) {

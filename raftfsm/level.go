@@ -61,6 +61,7 @@ var kindLevels = map[Kind]int{
 	CmdBreak:        levelBreaks,
 	CmdGaps:         levelBreaks,
 	CmdFinal:        levelFinal,
+	CmdUnacked:      levelUnacked,
 	CmdRollback:     LevelBackups,
 }
 

@@ -91,6 +91,8 @@ func (s mutation) apply(index uint64, c Command) string {
 		why = s.revoke(index, c)
 	case CmdFinal:
 		why, authorizes = s.setFinal(c), false
+	case CmdUnacked:
+		why, authorizes = s.setUnacked(c), false
 	case CmdPromote:
 		why = s.promote(index, c)
 	case CmdSettle:
@@ -292,6 +294,7 @@ func (s mutation) promote(index uint64, c Command) string {
 	s.PhaseIndex = index
 	s.Request = nil
 	s.Final = nil
+	s.Unacked = false
 	if w, ok := s.RebuildRequest(s.Primary); ok {
 		s.recordResult(RebuildResult{Recipient: s.Primary, Request: w.Index, Err: "it became the primary", At: c.At})
 	}

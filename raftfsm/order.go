@@ -168,8 +168,8 @@ type Answer struct {
 	OnceReceived gtid.Set `json:"once_received,omitzero"`
 	// Incomplete means that mysqld may have discarded acknowledged transactions that OnceReceived does not list.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// SourceAsync means that the primary, which OpSeal has named as Source, accepts writes without acknowledgements.
-	SourceAsync bool `json:"source_async,omitempty"`
+	// Source is the state of the primary that OpSeal has named as Source, or nil if that did not answer.
+	Source *SourceState `json:"source,omitempty"`
 	// NoOps holds the transactions that originated on this node and changed no row.
 	NoOps gtid.Set `json:"void,omitzero"`
 	// ServerUUID is the server_uuid of the mysqld that Executed and Received were read from.

@@ -174,6 +174,8 @@ type State struct {
 	Request *Request `json:"request,omitempty"`
 	// Final is the primary's final position if it was stopped cleanly, and otherwise nil. It is set only in PhaseRevoke.
 	Final *gtid.Set `json:"final,omitempty" level:"4"`
+	// Unacked is true if the primary was found to have committed without acknowledgements. The next promotion clears it.
+	Unacked bool `json:"unacked,omitempty" level:"5"`
 	// Targets lists the members that ackers were ordered to replicate from in preparation for a switchover.
 	// Some ackers may still be connected to them.
 	Targets []NodeID `json:"targets,omitempty"` // sorted

@@ -6,6 +6,7 @@ import (
 	"ha/agent/node/mysqld"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
+	"ha/raftfsm"
 )
 
 // Mysqld returns the server that the node must use: the wrapped one, with the methods of s in the place of its own.
@@ -22,9 +23,9 @@ func (s *Server) Mysqld() *mysqld.Server {
 // WithoutLog returns the replica that knows only its relay log.
 func (s *Server) WithoutLog() mysqld.Replica { return s.md.Replica }
 
-// SourceCommitsAlone asks a source whether it accepts writes without waiting for acknowledgements.
-func (s *Server) SourceCommitsAlone(ctx context.Context, src mysqlctl.Source) (bool, error) {
-	return s.own.SourceCommitsAlone(ctx, source(src))
+// InspectSource asks a source what it has committed, and whether it accepts writes and waits for acknowledgements.
+func (s *Server) InspectSource(ctx context.Context, src raftfsm.Source) (*raftfsm.SourceState, error) {
+	return s.own.InspectSource(ctx, src)
 }
 
 type lifecycle struct {

@@ -7,7 +7,9 @@ import (
 	"crypto/tls"
 	"fmt"
 
+	"ha/internal/statefile"
 	"ha/mysqlctl"
+	"ha/raftfsm"
 )
 
 // SourceTLS returns the TLS configuration with which this node verifies a replication source.
@@ -29,18 +31,50 @@ func (t *Service) WitnessTLS(ctx context.Context, host string, port int) (*tls.C
 		return nil, fmt.Errorf("%s:%d is not a member of the cluster", host, port)
 	}
 	k, err := t.fetch(ctx, s.Members[i])
-	if err != nil {
-		t.mu.Lock()
-		last, known := t.others[s.Members[i].ID]
-		t.mu.Unlock()
-		if !known {
-			return nil, err
-		}
+	if err == nil {
+		t.saveSource(s.Members[i].ID, k)
+	} else if last, known := t.lastCerts(s.Members[i]); known {
 		k = last
+	} else {
+		return nil, err
 	}
 	trust, _, err := k.trustUnder(s.Policy.SourceTLS, s.Members[i].Name)
 	if err != nil {
 		return nil, err
 	}
 	return mysqlctl.TLSConfig(trust, host)
+}
+
+// savedSource is the content of statefile.SourceCertificate. With it, a restarted witness can look at a primary whose
+// agent is down.
+type savedSource struct {
+	Node         raftfsm.NodeID        `json:"node"`
+	Certificates mysqlctl.Certificates `json:"certificates"`
+}
+
+func (t *Service) saveSource(id raftfsm.NodeID, k peerCerts) {
+	file := statefile.SourceCertificate.In(t.Config.DataDir)
+	now := savedSource{Node: id, Certificates: k.presented}
+	now.Certificates.Off = k.off
+	if saved, _, _ := statefile.ReadJSON[savedSource](file); saved == now { // a damaged file is replaced
+		return
+	}
+	if err := file.WriteJSON(now); err != nil {
+		t.Log.Warn("cannot save the certificates of the primary's mysqld", "err", err)
+	}
+}
+
+// lastCerts returns the certificates from a member's last answer, to this agent or to an earlier run of it.
+func (t *Service) lastCerts(m raftfsm.Member) (k peerCerts, known bool) {
+	t.mu.Lock()
+	k, known = t.others[m.ID]
+	t.mu.Unlock()
+	if known {
+		return k, true
+	}
+	saved, _, err := statefile.ReadJSON[savedSource](statefile.SourceCertificate.In(t.Config.DataDir))
+	if err != nil || saved.Node != m.ID {
+		return k, false
+	}
+	return certsOf(m, saved.Certificates), true
 }

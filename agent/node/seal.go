@@ -12,6 +12,7 @@ import (
 	"ha/agent/node/fence"
 	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/lease"
+	"ha/agent/node/mysqld"
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
 	"ha/internal/wait"
@@ -83,25 +84,25 @@ func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 		}
 		// A timeout is not an error here: the coordinator sees in the answer which transactions are missing.
 	}
-	a.SourceAsync = e.sourceCommitsAlone(ctx, o.Source)
+	a.Source = e.inspectSource(ctx, e.md.AgentLog, o.Source)
 	return e.sealReplica(ctx, o, a)
 }
 
 // askSourceTimeout limits the question to a primary whose agent is silent. Its host is usually lost.
 const askSourceTimeout = 400 * time.Millisecond
 
-// sourceCommitsAlone reports whether the old primary, if the order names it, is known to commit without acknowledgements.
-func (e *executor) sourceCommitsAlone(ctx context.Context, src *raftfsm.Source) bool {
-	if src == nil || e.md.AgentLog == nil {
-		return false
+// inspectSource returns the state of the old primary, or nil if the order does not name it or it does not answer (R13).
+func (e *executor) inspectSource(ctx context.Context, inspector mysqld.SourceInspector, src *raftfsm.Source) *raftfsm.SourceState {
+	if src == nil || inspector == nil {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.slow.Stretch(askSourceTimeout))
 	defer cancel()
-	alone, err := e.md.AgentLog.SourceCommitsAlone(ctx, mysqlctl.Source{Host: src.Host, Port: src.Port, User: src.User, Password: src.Password})
+	found, err := inspector.InspectSource(ctx, *src)
 	if err != nil {
-		e.log.Info("cannot ask the old primary whether its commits wait", "err", err)
+		e.log.Info("cannot ask the old primary whether its commits have waited for acknowledgements", "err", err)
 	}
-	return alone
+	return found
 }
 
 // awaitStackTrace lets a mysqld that has crashed exit by itself, or begin its core file, so that its error log tells why.

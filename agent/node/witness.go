@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"ha/agent/node/lease"
+	"ha/agent/node/mysqld"
 	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
@@ -11,6 +12,7 @@ import (
 
 // WitnessLog is a witness's copy of the primary's binary log. It handles one order at a time.
 type WitnessLog interface {
+	mysqld.SourceInspector
 	Run(ctx context.Context) error
 	Fill(r *raftfsm.Report)
 	Position() (set gtid.Set, uuid string) // the durable transactions
@@ -29,6 +31,7 @@ func (e *executor) dispatchWitness(ctx context.Context, o raftfsm.Order, a *raft
 	confirm := func() error { return e.checkEpoch(ctx, o.Token.Epoch) }
 	switch o.Op {
 	case raftfsm.OpSeal:
+		a.Source = e.inspectSource(ctx, l, o.Source)
 		if err := l.Seal(); err != nil {
 			return err
 		}

@@ -52,6 +52,9 @@ var (
 	FoundAsync = declare(File{Name: "found-async", Place: Agent, Durable: true,
 		Holds:     "marks a primary that has accepted writes without waiting for acknowledgements",
 		IfDamaged: stillMarked})
+	SourceCertificate = declare(File{Name: "source-certificate.json", Place: Agent, Durable: true, Key: "node",
+		Holds:     "on a witness, the certificates of the primary's mysqld",
+		IfDamaged: "the witness cannot log in there until the primary's agent answers"})
 	Integrity = declare(File{Name: "history.json", Place: Agent, Durable: true, Key: "server_uuid",
 		Holds:     "what is known about changes that bypassed the binary log",
 		IfDamaged: compared})

@@ -84,25 +84,40 @@ func (l *Log) SourceExecuted(ctx context.Context, from raftfsm.Source) (gtid.Set
 	return s.Executed, err
 }
 
-// closedOrWaitingQuery returns a row if a server is read-only, and one if its commits wait for acknowledgements.
-const closedOrWaitingQuery = "SHOW GLOBAL VARIABLES WHERE Value <> 'OFF' AND " +
+// switchedOnQuery returns a row if a server is read-only, and one if its commits wait for acknowledgements.
+const switchedOnQuery = "SHOW GLOBAL VARIABLES WHERE Value <> 'OFF' AND " +
 	"Variable_name IN ('read_only', 'rpl_semi_sync_source_enabled', 'rpl_semi_sync_master_enabled')"
 
-// SourceCommitsAlone asks a source whether it accepts writes without waiting for acknowledgements.
-func (l *Log) SourceCommitsAlone(ctx context.Context, from raftfsm.Source) (bool, error) {
+// InspectSource asks a source what it has committed, and whether it accepts writes and waits for acknowledgements.
+func (l *Log) InspectSource(ctx context.Context, from raftfsm.Source) (*raftfsm.SourceState, error) {
 	verify, err := l.cfg.TLS(ctx, from.Host, from.Port)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s, err := l.login(ctx, &target{Source: from}, verify)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	defer func() { _ = s.Quit() }()
-	rows, err := s.Execute(closedOrWaitingQuery)
-	return err == nil && rows.RowNumber() == 0, err
+	rows, err := s.Execute(switchedOnQuery)
+	if err != nil {
+		return nil, err
+	}
+	found := &raftfsm.SourceState{Executed: s.Executed, Writable: true}
+	for i := range rows.RowNumber() {
+		name, err := rows.GetString(i, 0)
+		if err != nil {
+			return nil, err
+		}
+		if name == "read_only" {
+			found.Writable = false
+		} else {
+			found.SemiSync = true
+		}
+	}
+	return found, nil
 }
 
 // login connects to the source and asks it about itself. The connection is closed when ctx ends.

@@ -10,6 +10,7 @@ import (
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/memtable"
+	"ha/raftfsm"
 )
 
 // Server is a node's mysqld. To wrap a part, copy the struct and replace that field.
@@ -31,6 +32,12 @@ type Server struct {
 	AgentLog    AgentLog // nil if the agent can keep no log for this server
 }
 
+// SourceInspector logs in to a source with this node's replication account.
+type SourceInspector interface {
+	// InspectSource asks a source what it has committed, and whether it accepts writes and waits for acknowledgements.
+	InspectSource(ctx context.Context, src raftfsm.Source) (*raftfsm.SourceState, error)
+}
+
 // AgentLog is the log in which an agent acknowledges for its server. [Server.Replica] treats it as a part of the relay log.
 type AgentLog interface {
 	WithoutLog() Replica
@@ -39,8 +46,7 @@ type AgentLog interface {
 	Skip(ctx context.Context, set gtid.Set) error
 	// SealDamaged is like SealReplica, but also seals a node whose log is damaged.
 	SealDamaged(ctx context.Context) (mysqlctl.Position, error)
-	// SourceCommitsAlone asks a source whether it accepts writes without waiting for acknowledgements.
-	SourceCommitsAlone(ctx context.Context, src mysqlctl.Source) (bool, error)
+	SourceInspector
 	ProbeDue() bool
 	// Probe tests that the server can fetch from the log. It interrupts replication, so no order may run meanwhile.
 	Probe(ctx context.Context) error

@@ -129,10 +129,7 @@ func (c *session) HandleQuery(query string) (*mysql.Result, error) {
 	case strings.HasPrefix(query, "SELECT @@global.server_id, @@global.gtid_binlog_state,"):
 		row = []any{c.s.serverID(), c.s.position().Executed.String(), encrypts}
 	case strings.HasPrefix(query, "SHOW GLOBAL VARIABLES WHERE Value <> 'OFF' AND Variable_name IN ('read_only', 'rpl_semi_sync_"):
-		if !c.s.ReadOnly && !c.s.SemiSync {
-			return mysql.NewResult(&mysql.Resultset{Fields: []*mysql.Field{{}}}), nil
-		}
-		row = []any{"some variable", "ON"}
+		return c.switchedOn()
 	default:
 		c.s.group.t.Errorf("the fake server does not know the query %s", query)
 		return nil, mysqlctl.ErrUnsupported
@@ -327,4 +324,17 @@ func readAck(in io.Reader) (position uint64, err error) {
 		return 0, errors.New("the packet is no acknowledgement")
 	}
 	return binary.LittleEndian.Uint64(packet[1:]), nil
+}
+
+// switchedOn lists those of read_only and semi-sync that are on. The lock is held.
+func (c *session) switchedOn() (*mysql.Result, error) {
+	var rows [][]any
+	if c.s.ReadOnly {
+		rows = append(rows, []any{"read_only", "ON"})
+	}
+	if c.s.SemiSync {
+		rows = append(rows, []any{"rpl_semi_sync_source_enabled", "ON"})
+	}
+	set, err := mysql.BuildSimpleTextResultset([]string{"Variable_name", "Value"}, rows)
+	return mysql.NewResult(set), err
 }
