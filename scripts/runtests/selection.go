@@ -12,8 +12,9 @@ import (
 	"strings"
 )
 
-// shares is the number of parts into which the long tests are divided. One takes a few minutes.
-const shares = 50
+// shares is the number of parts into which the long tests are divided. With half as many, an unlucky one takes CI
+// close to its limit of an hour.
+const shares = 100
 
 // selection says which of the declared runs are wanted.
 type selection struct {
