@@ -164,6 +164,8 @@ func TestBubbleAgentsReturnAfterTheLastResort(t *testing.T) {
 
 // Whatever the order in which the agents return and crash again, no row is lost while the primary's mysqld can be asked.
 // Once the cluster has recorded what it found, that mysqld may die too.
+//
+//ha:run none=test idle
 func TestBubbleLastResortInRandomOrders(t *testing.T) {
 	for seed := range 30 {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -171,6 +171,9 @@ func WriteError(w http.ResponseWriter, err error) {
 	_ = json.NewEncoder(w).Encode(e)
 }
 
+// ErrUnknownPath means that an agent answered 404, because its release does not have the requested path.
+var ErrUnknownPath = errors.New("the agent runs another release of ha, which does not support this request")
+
 // ReadError decodes an error written by [WriteError]. It returns nil for any other body.
 func ReadError(body []byte) *coded.Error {
 	var e coded.Error

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"strings"
 	"time"
 
 	"ha/api"
@@ -75,7 +74,7 @@ func (s *remoteSnapshot) ask(ctx context.Context, path string, req, result any, 
 // create makes the donor clone its data.
 func (s *remoteSnapshot) create(ctx context.Context, req api.SnapshotRequest, progress func(Progress)) error {
 	err := s.ask(ctx, api.PathSnapshot, req, &s.snapshotInfo, progress)
-	if err != nil && strings.Contains(err.Error(), "404 Not Found") {
+	if errors.Is(err, api.ErrUnknownPath) {
 		return coded.Refused(coded.CodeNoDonor, "the agent at %s is too old for compressed, encrypted or incremental backups", s.Addr).
 			WithHint("upgrade that agent, or choose another donor with --from")
 	}

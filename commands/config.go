@@ -92,7 +92,7 @@ func showConfig(c *cli.Context) error {
 			return err
 		}
 		doc.Shared, err = rpc.Call[api.SharedSettings](ctx, client.HTTP, addr, api.PathSettings, nil)
-		if err != nil && !errors.Is(err, rpc.ErrNotFound) {
+		if err != nil && !errors.Is(err, api.ErrUnknownPath) {
 			return err
 		}
 		return printResult(c, doc, renderConfig(doc.Policy, cleaned(doc.Shared)))
@@ -112,7 +112,7 @@ func showNodeConfig(ctx context.Context, c *cli.Context, client *api.Client) err
 		return err
 	}
 	doc.Settings, err = rpc.Call[api.HostSettings](ctx, own.HTTP, n.Address, api.PathHostSettings, 0)
-	if err != nil && !errors.Is(err, rpc.ErrNotFound) {
+	if err != nil && !errors.Is(err, api.ErrUnknownPath) {
 		return err
 	}
 	doc.Settings.Node = n.Name

@@ -202,7 +202,7 @@ func (t *Service) fetch(ctx context.Context, m raftfsm.Member) (peerCerts, error
 	c, err := rpc.Call[mysqlctl.Certificates](ctx, t.HTTP, m.Address, api.PathCertificates, nil)
 	var k peerCerts
 	switch {
-	case errors.Is(err, rpc.ErrNotFound):
+	case errors.Is(err, api.ErrUnknownPath):
 		k.why = "its agent runs a release that does not publish mysqld's certificates"
 	case err != nil:
 		return k, err

@@ -155,7 +155,7 @@ func acrossElections[Out any](ctx context.Context, request func(context.Context)
 		attempt, cancel := context.WithTimeout(ctx, rpc.CoordinatorTimeout/2) // a lost host does not refuse connections
 		out, err := request(attempt)
 		cancel()
-		if errors.Is(err, rpc.ErrNotFound) {
+		if errors.Is(err, api.ErrUnknownPath) {
 			return out, err
 		}
 		if err = unanswered(err); coded.ExitCode(err) != coded.ExitNoQuorum || !wait.Sleep(ctx, pause) {

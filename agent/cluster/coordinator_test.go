@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"ha/agent/cluster/rpc"
 	"ha/agent/coordinator"
+	"ha/api"
 	"ha/internal/coded"
 )
 
@@ -21,7 +21,7 @@ func TestAcrossElections(t *testing.T) {
 		"a new coordinator": {[]error{io.EOF, coordinator.ErrNoCoordinator, coordinator.ErrNotCoordinator, nil}, nil},
 		"a lost host":       {[]error{context.DeadlineExceeded, nil}, nil},
 		"a refusal":         {[]error{refusal, nil}, refusal},
-		"an older release":  {[]error{rpc.ErrNotFound, nil}, rpc.ErrNotFound},
+		"an older release":  {[]error{api.ErrUnknownPath, nil}, api.ErrUnknownPath},
 		"no quorum":         {[]error{io.EOF}, coordinator.ErrNoCoordinator},
 	} {
 		synctest.Test(t, func(t *testing.T) {

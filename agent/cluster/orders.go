@@ -63,7 +63,7 @@ func (cn *Conn) requestReport(ctx context.Context, m raftfsm.Member) {
 		_, _ = cn.handleReportRequest(ctx, struct{}{})
 		return
 	}
-	if _, err := rpc.CallWithin[struct{}](ctx, reportTimeout, cn.HTTP, m.Address, api.PathNews, struct{}{}); err != nil && !errors.Is(err, rpc.ErrNotFound) {
+	if _, err := rpc.CallWithin[struct{}](ctx, reportTimeout, cn.HTTP, m.Address, api.PathNews, struct{}{}); err != nil && !errors.Is(err, api.ErrUnknownPath) {
 		cn.Log.Debug("cannot request a report", "name", m.Name, "err", err)
 	}
 }

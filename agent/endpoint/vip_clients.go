@@ -48,7 +48,7 @@ func (svc *VIP) shareConnected(ctx context.Context) {
 			delivered := rpc.FanOut(behind, func(m raftfsm.Member) bool {
 				_, err := rpc.CallWithin[struct{}](ctx,
 					connectedEvery, svc.HTTP, m.Address, api.PathConnected, api.Connected{VIP: v.Addr, Port: port, Clients: now})
-				return err == nil || errors.Is(err, rpc.ErrNotFound) // an earlier release lacks the route
+				return err == nil || errors.Is(err, api.ErrUnknownPath) // an earlier release lacks the route
 			})
 			for i, m := range behind {
 				if delivered[i] {

@@ -120,7 +120,7 @@ func (svc *Service) askCandidates(ctx context.Context) (r round) {
 			r.err = wrongSecret(addr)
 		case p.Cluster != "":
 			r.member = cmp.Or(p.Address, addr) // prefer the name, which outlasts the IP address
-		case errors.Is(err, rpc.ErrNotFound): // the agent runs an earlier release, which lacks the route
+		case errors.Is(err, api.ErrUnknownPath): // the agent runs an earlier release, which lacks the route
 			r.answers, answered[addr] = append(r.answers, api.Candidate{Node: string(p.Node), Name: p.Name}), true
 		case err == nil:
 			r.answers, answered[addr] = append(r.answers, c), true

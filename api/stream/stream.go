@@ -80,6 +80,9 @@ func (r *Reader) open(client *http.Client, addr, path string, body []byte) error
 	if own := api.ReadError(text); own != nil {
 		return own
 	}
+	if resp.StatusCode == http.StatusNotFound {
+		return coded.Failed("%s: %s: %w", addr, resp.Status, api.ErrUnknownPath)
+	}
 	return coded.Failed("%s: %s: %s", addr, resp.Status, bytes.TrimSpace(text))
 }
 

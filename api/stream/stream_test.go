@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ha/api"
 	"ha/internal/coded"
 )
 
@@ -130,7 +131,7 @@ func TestOpenIsRefused(t *testing.T) {
 		text   string
 	}{
 		"refused":      {respond(http.StatusConflict, strings.NewReader(string(own))), coded.ExitRefused, "no tool"},
-		"unknown path": {respond(http.StatusNotFound, strings.NewReader("404 page not found\n")), coded.ExitFailed, "404 page not found"},
+		"unknown path": {respond(http.StatusNotFound, strings.NewReader("404 page not found\n")), coded.ExitFailed, api.ErrUnknownPath.Error()},
 		"gone":         {gone, coded.ExitCode(coded.Unreachable("x")), "no route"},
 	} {
 		_, err := open(t, c.answer)

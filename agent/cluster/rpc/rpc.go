@@ -81,9 +81,6 @@ func Reply(w http.ResponseWriter, doc any, err error) {
 	}
 }
 
-// ErrNotFound means that the other agent answered 404, because its release does not have the requested path.
-var ErrNotFound = errors.New("the agent runs another release of ha, which does not support this request")
-
 // Call posts the value in as JSON to another agent and returns the reply. It sends a GET request if in is nil.
 func Call[Out any](ctx context.Context, client *http.Client, addr, path string, in any) (Out, error) {
 	var out Out
@@ -114,7 +111,7 @@ func Call[Out any](ctx context.Context, client *http.Client, addr, path string, 
 			err = fmt.Errorf("%w (%s)", coordinator.ErrNotCoordinator, addr)
 		}
 		if resp.StatusCode == http.StatusNotFound {
-			err = fmt.Errorf("%w: %w", ErrNotFound, err)
+			err = fmt.Errorf("%w: %w", api.ErrUnknownPath, err)
 		}
 		return out, err
 	}

@@ -52,7 +52,7 @@ func (svc *Service) survey(ctx context.Context) *survey {
 		switch m := r.members[i]; {
 		case m.ID == svc.ID:
 			r.up = append(r.up, r.here)
-		case errors.Is(got.err, rpc.ErrNotFound):
+		case errors.Is(got.err, api.ErrUnknownPath):
 			r.older = append(r.older, m.Name)
 		case got.err == nil && got.Node == m.ID:
 			r.up = append(r.up, got.Survivor)
