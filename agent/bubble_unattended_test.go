@@ -141,6 +141,12 @@ func TestBubbleAgentsReturnAfterTheLastResort(t *testing.T) {
 			}
 			h.net.Cut(nil)
 		},
+		"the replicas' first, while the primary is full": func(h *history, primary *bubbleHost) {
+			primary.db.Set(func(s *nodetest.State) { s.Full = true })
+			h.bootAll(h.membersExcept(primary))
+			h.pass(20 * time.Second)
+			primary.db.Set(func(s *nodetest.State) { s.Full = false })
+		},
 		"the primary's first, and twice": func(h *history, primary *bubbleHost) {
 			h.boot(primary)
 			h.pass(2 * time.Second)
@@ -182,6 +188,8 @@ func TestBubbleLastResortInRandomOrders(t *testing.T) {
 						host.db.Set(func(s *nodetest.State) { s.Receiving = false })
 					}
 				}
+				primary.db.Set(func(s *nodetest.State) { s.Full = h.random.IntN(4) == 0 })
+				defer primary.db.Set(func(s *nodetest.State) { s.Full = false })
 				returning := pick(h, h.members, h.membersExcept(primary))
 				for range 10 {
 					h.bootOrKill(pick(h, returning...), primary)

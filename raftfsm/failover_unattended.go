@@ -20,7 +20,7 @@ type SourceState struct {
 func (d failoverPlanner) asksPrimary(acker NodeID) bool {
 	p, r := d.v.Node(d.s.Primary), d.v.Node(acker).Report
 	unattended := p.Report == nil || p.Age > d.s.Policy.Lease
-	return d.s.K > 0 && unattended && r != nil && r.Level >= levelSealOptions
+	return d.s.K > 0 && unattended && !d.lossAllowed() && r != nil && r.Level >= levelSealOptions
 }
 
 // foundCommitsAlone reports whether the primary's agent or an acker has found that the primary did not wait.

@@ -84,25 +84,32 @@ func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 		}
 		// A timeout is not an error here: the coordinator sees in the answer which transactions are missing.
 	}
-	a.Source = e.inspectSource(ctx, e.md.AgentLog, o.Source)
+	if err := e.inspectSource(ctx, e.md.AgentLog, o.Source, a); err != nil {
+		return err
+	}
 	return e.sealReplica(ctx, o, a)
 }
 
 // askSourceTimeout limits the question to a primary whose agent is silent. Its host is usually lost.
 const askSourceTimeout = 400 * time.Millisecond
 
-// inspectSource returns the state of the old primary, or nil if the order does not name it or it does not answer (R13).
-func (e *executor) inspectSource(ctx context.Context, inspector mysqld.SourceInspector, src *raftfsm.Source) *raftfsm.SourceState {
+// inspectSource adds the state of the old primary to the answer, if the order names it and it answers (R13). It fails if
+// that server runs but has no free connection, so that this node is not sealed until it can look.
+func (e *executor) inspectSource(ctx context.Context, inspector mysqld.SourceInspector, src *raftfsm.Source, a *raftfsm.Answer) error {
 	if src == nil || inspector == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.slow.Stretch(askSourceTimeout))
 	defer cancel()
 	found, err := inspector.InspectSource(ctx, *src)
-	if err != nil {
-		e.log.Info("cannot ask the old primary whether its commits have waited for acknowledgements", "err", err)
+	if coded.CodeOf(err) == coded.CodeConnections {
+		return err
 	}
-	return found
+	if err != nil {
+		e.log.Info("cannot ask the old primary whether its commits have waited for acknowledgements", "err", err.Error())
+	}
+	a.Source = found
+	return nil
 }
 
 // awaitStackTrace lets a mysqld that has crashed exit by itself, or begin its core file, so that its error log tells why.

@@ -31,7 +31,9 @@ func (e *executor) dispatchWitness(ctx context.Context, o raftfsm.Order, a *raft
 	confirm := func() error { return e.checkEpoch(ctx, o.Token.Epoch) }
 	switch o.Op {
 	case raftfsm.OpSeal:
-		a.Source = e.inspectSource(ctx, l, o.Source)
+		if err := e.inspectSource(ctx, l, o.Source, a); err != nil {
+			return err
+		}
 		if err := l.Seal(); err != nil {
 			return err
 		}

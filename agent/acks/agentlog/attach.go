@@ -97,6 +97,10 @@ func (l *Log) InspectSource(ctx context.Context, from raftfsm.Source) (*raftfsm.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s, err := l.login(ctx, &target{Source: from}, verify)
+	if class := refusal(err).Class(); class == flavor.TooManyConnections || class == flavor.UserLimit {
+		return nil, coded.Refused(coded.CodeConnections,
+			"the old primary runs but has no free connection, so it may be committing without acknowledgements")
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -35,6 +35,7 @@ type Server struct {
 // SourceInspector logs in to a source with this node's replication account.
 type SourceInspector interface {
 	// InspectSource asks a source what it has committed, and whether it accepts writes and waits for acknowledgements.
+	// The error has the code HA-CONNECTIONS if the source has no free connection.
 	InspectSource(ctx context.Context, src raftfsm.Source) (*raftfsm.SourceState, error)
 }
 

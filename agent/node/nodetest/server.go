@@ -55,6 +55,7 @@ type State struct {
 	Runs         int  // number of starts
 	UnmanagedRun int  // the run that the agent did not start
 	DiedSilently bool // only CheckDead detects the death
+	Full         bool // it refuses new connections
 	DumpingCore  bool
 	ShortOfCPU   bool // what Starved reports
 

@@ -82,7 +82,14 @@ type session struct {
 func (c *session) serve() {
 	defer c.raw.Close()
 	var version string
-	c.s.View(func(s *State) { version = s.Version })
+	var full bool
+	c.s.View(func(s *State) { version, full = s.Version, s.Full })
+	if full {
+		refusal := binary.LittleEndian.AppendUint16([]byte{mysql.ERR_HEADER}, mysql.ER_CON_COUNT_ERROR)
+		refusal = append(refusal, "Too many connections"...)
+		_, _ = c.raw.Write(append([]byte{byte(len(refusal)), 0, 0, 0}, refusal...)) // the client may have gone
+		return
+	}
 	conf := server.NewServer(version, mysql.DEFAULT_COLLATION_ID, mysql.AUTH_NATIVE_PASSWORD, nil, serverTLS())
 	var err error
 	c.conn, err = conf.NewCustomizedConn(c.raw, c, c)
