@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ha/api"
+	"ha/mysqlctl/mysqltest"
 )
 
 var quietFor = flag.Duration("quiet", 2*time.Minute, "how long TestNoFalseAlarm watches the status")
@@ -15,6 +16,7 @@ var quietFor = flag.Duration("quiet", 2*time.Minute, "how long TestNoFalseAlarm 
 //
 //ha:run mysql=release mariadb=release -quiet=1h
 func TestNoFalseAlarm(t *testing.T) {
+	mysqltest.Mysqld(t)
 	e := loadedAt(t, up(t, "", "127.2.44.0"), 100*time.Millisecond)
 	e.healthy()
 	e.ha("backup", "config", "to="+t.TempDir(), "schedule=@every "+max(*quietFor/6, time.Minute).String(), "keep=1h")
