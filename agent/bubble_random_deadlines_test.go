@@ -151,6 +151,31 @@ func TestBubbleChangesOfPrimaryUnderOverload(t *testing.T) {
 	}
 }
 
+// The seal of a switchover waits for throttled commits, so the ackers must know of it before it times out.
+func TestBubbleAckersLearnOfASlowSeal(t *testing.T) {
+	for seed := range 3 {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			inHistory(t, seed, clusterShapes[0], func(h *history) {
+				primary, _ := h.calm()
+				primary.db.Set(func(s *nodetest.State) { s.Blocked = true })
+				defer primary.db.Set(func(s *nodetest.State) { s.Blocked = false })
+				coordinator, _ := h.coordinator()
+				closing := func(host *bubbleHost) bool { return host.conn.CachedState().Phase == raftfsm.PhaseRevoke }
+				h.switchOver(&bubbleHost{})
+				for began := h.now(); !closing(coordinator) && h.now()-began < 10*time.Second; {
+					time.Sleep(time.Millisecond)
+				}
+				time.Sleep(100 * time.Millisecond)
+				for _, host := range h.membersExcept(primary) {
+					if !closing(host) {
+						t.Errorf("%s does not know that the epoch is being closed", host.name)
+					}
+				}
+			})
+		})
+	}
+}
+
 func (h *history) changeUnderOverload(what string, outage time.Duration, change func(primary *bubbleHost)) {
 	primary, before := h.calm()
 	applyTime := pick(h, 20*time.Millisecond, 40*time.Millisecond, 60*time.Millisecond)

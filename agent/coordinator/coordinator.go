@@ -277,7 +277,24 @@ func (c *Coordinator) Apply(ctx context.Context, cmd raftfsm.Command) (index uin
 	}
 	c.announce(cmd, index)
 	c.timeOutage(cmd)
+	if cmd.Kind == raftfsm.CmdRevoke && s.Request != nil && s.Request.Kind == raftfsm.RequestSwitchover {
+		go c.spreadRevocation(ctx, index)
+	}
 	return index, "", nil
+}
+
+// spreadAfter is how long the primary of a switchover may take to be sealed before the other agents are notified.
+const spreadAfter = 50 * time.Millisecond
+
+// spreadRevocation lets the followers learn of a revocation, which Raft tells them only with its next entry. An acker that
+// throttles the commits has to stop, because the seal waits for them, and it gets no order until then.
+func (c *Coordinator) spreadRevocation(ctx context.Context, index uint64) {
+	if !wait.Sleep(ctx, spreadAfter) || c.FSM.State().PhaseIndex != index {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	defer cancel()
+	_ = c.Raft.Barrier(ctx) // they learn of it within a second anyway
 }
 
 func (c *Coordinator) reached(step string) {
