@@ -116,7 +116,7 @@ func (n *node) awaitMember(ctx context.Context) (string, error) {
 			return "", unitFailure(ctx, agentUnit, "has failed")
 		case doing == "":
 			return n.summary(self, len(st.Nodes)), nil
-		case self != nil && slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Node == self.Name && i.Code == coded.CodeKeptDown }):
+		case keptDown(&st, self) && self.Address == n.cfg.Advertise: // the advice needs the address, which may have changed
 			return fmt.Sprintf("%s is set up, but its mysqld was stopped by an operator\nnext: ha mysqld start %[1]s\n", self.Name), nil
 		case doing != last:
 			last, since = doing, time.Now()
@@ -128,6 +128,11 @@ func (n *node) awaitMember(ctx context.Context) (string, error) {
 		}
 	}
 	return "", ctx.Err()
+}
+
+// keptDown reports whether an operator has stopped the mysqld of a node, which may be nil.
+func keptDown(st *api.Status, self *api.NodeStatus) bool {
+	return self != nil && slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Node == self.Name && i.Code == coded.CodeKeptDown })
 }
 
 // watchStarts shows why this node's mysqld does not start, and returns an error once that has lasted for downTimeout.

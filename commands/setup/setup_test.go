@@ -290,14 +290,23 @@ func TestNewAddress(t *testing.T) {
 	}
 }
 
+// Only the node's new address is awaited, without which the advice would fail.
 func TestStoppedServerIsNotAwaited(t *testing.T) {
+	const oldAddress, newAddress = "10.0.0.2:8801", "10.0.0.22:8801"
 	h := newTree(t, debian)
+	self, polls := api.NodeStatus{Name: "n1", Agent: "up", Address: oldAddress}, 0
 	h.status = func(context.Context, string, []string) (api.Status, error) {
-		return api.Status{Nodes: []api.NodeStatus{{Name: "n1", Agent: "up"}}, Issues: []api.Issue{{Node: "n1", Code: coded.CodeKeptDown}}}, nil
+		polls++
+		if polls == 3 {
+			self.Address = newAddress
+		}
+		return api.Status{Nodes: []api.NodeStatus{self}, Issues: []api.Issue{{Node: "n1", Code: coded.CodeKeptDown}}}, nil
 	}
 	synctest.Test(t, func(t *testing.T) {
-		if text, err := (&node{Host: h.Host}).awaitMember(t.Context()); !strings.Contains(text, "ha mysqld start n1") {
-			t.Errorf("%q, %v", text, err)
+		n := &node{Host: h.Host}
+		n.cfg.Advertise = newAddress
+		if text, err := n.awaitMember(t.Context()); !strings.Contains(text, "ha mysqld start n1") || self.Address != newAddress {
+			t.Errorf("%q at %s, %v", text, self.Address, err)
 		}
 	})
 }
