@@ -79,7 +79,7 @@ func (t *Service) logIn(ctx context.Context, self, to raftfsm.Member) error {
 	if err != nil || ip.IsLoopback() { // mysqld does not look up 127.0.0.1
 		return err
 	}
-	verify, err := t.WitnessTLS(ctx, to.MySQLHost, to.MySQLPort) // with the current certificates
+	verify, err := t.currentTLS(ctx, to.MySQLHost, to.MySQLPort, nil)
 	if err != nil {
 		return err
 	}

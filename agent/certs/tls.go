@@ -25,18 +25,25 @@ func (t *Service) SourceTLS(ctx context.Context, host string, port int) (*tls.Co
 // WitnessTLS returns the TLS configuration with which a witness verifies a source. If the source's agent does not answer, the
 // certificates from its last answer are used.
 func (t *Service) WitnessTLS(ctx context.Context, host string, port int) (*tls.Config, error) {
+	return t.currentTLS(ctx, host, port, t.saveSource)
+}
+
+// currentTLS asks a member's agent for its current certificates, and passes them to fetched unless that is nil.
+func (t *Service) currentTLS(ctx context.Context, host string, port int, fetched func(raftfsm.NodeID, peerCerts)) (*tls.Config, error) {
 	s := t.Cluster.CachedState()
 	i := memberAt(&s, host, port)
 	if i < 0 {
 		return nil, fmt.Errorf("%s:%d is not a member of the cluster", host, port)
 	}
 	k, err := t.fetch(ctx, s.Members[i])
-	if err == nil {
-		t.saveSource(s.Members[i].ID, k)
-	} else if last, known := t.lastCerts(s.Members[i]); known {
+	if err != nil {
+		last, known := t.lastCerts(s.Members[i])
+		if !known {
+			return nil, err
+		}
 		k = last
-	} else {
-		return nil, err
+	} else if fetched != nil {
+		fetched(s.Members[i].ID, k)
 	}
 	trust, _, err := k.trustUnder(s.Policy.SourceTLS, s.Members[i].Name)
 	if err != nil {
