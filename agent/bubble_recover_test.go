@@ -11,6 +11,7 @@ import (
 	"ha/agent/membership/recovery"
 	"ha/api"
 	"ha/internal/coded"
+	"ha/internal/statefile"
 	"ha/raftfsm"
 	"ha/raftnode"
 )
@@ -398,4 +399,29 @@ func (b *bubble) survivors(lost []*bubbleHost) (*bubbleHost, raftfsm.State) {
 	}
 	b.t.Fatal("the recovered cluster has no coordinator")
 	return nil, raftfsm.State{}
+}
+
+// A primary can have the mark of a lost log, as when its host lost power before the mark's removal was on disk. Its
+// binary log is complete all the same, and here no one else can close the epoch.
+//
+//ha:run none=test idle
+func TestBubblePrimaryWithLostLogClosesItsEpoch(t *testing.T) {
+	for seed := range 2 {
+		inHistory(t, seed, clusterShapes[0], func(h *history) {
+			primary, _ := h.calm()
+			h.burst()
+			h.killAgent(primary)
+			primary.db.Crash()
+			acker := h.membersExcept(primary)[0]
+			damaging(deleteLogFiles)(h, acker)
+			h.killMysqld(acker) // it no longer receives, and so cannot refill its log
+			h.pass(10 * time.Second)
+			h.net.Isolate(primary.ip) // the order to seal must find mysqld running
+			damaging(func(dir string) error {
+				primary.db.StartByHand()
+				return statefile.LogLost.At(dir + ".lost").Write(nil)
+			})(h, primary)
+			h.pass(10 * time.Second)
+		})
+	}
 }

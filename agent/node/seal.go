@@ -160,10 +160,7 @@ func (e *executor) sealDelay() time.Duration { return e.obs.LastReport().Flavor.
 // killed and restarted without replication. Other replicas are not killed, because no failover waits for them.
 func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	var pos mysqlctl.Position
-	seal := e.md.Replica.SealReplica
-	if o.Damaged && e.md.AgentLog != nil {
-		seal = e.md.AgentLog.SealDamaged
-	}
+	seal := e.sealer(o.Damaged)
 	attempt := func() (err error) {
 		limited, cancel := context.WithTimeout(ctx, e.slow.Stretch(sealTimeout)+e.sealDelay())
 		defer cancel()
@@ -200,12 +197,30 @@ func (e *executor) sealReplica(ctx context.Context, o raftfsm.Order, a *raftfsm.
 	}
 	answerPosition(a, pos)
 	a.OnceReceived, a.Incomplete = e.obs.OnceReceived(o.Token.Epoch, pos)
-	a.Incomplete = a.Incomplete || o.Damaged
+	if o.Damaged && !e.isEpochsPrimary() {
+		a.Incomplete = true
+	}
 	if !a.OnceReceived.IsEmpty() {
 		e.log.Warn("the relay log was discarded with transactions that may have been acknowledged: the next primary must get them from another server",
 			"gtid", a.OnceReceived.Beyond(pos.All()))
 	}
 	return nil
+}
+
+// sealer returns the function that stops the receivers and reads the position. It refuses if the agent's log is damaged,
+// unless the loss is accepted or nothing depends on that log: a primary has all its transactions in its binary log.
+func (e *executor) sealer(lossAccepted bool) func(context.Context) (mysqlctl.Position, error) {
+	needsLog := !lossAccepted && !e.isEpochsPrimary()
+	if needsLog || e.md.AgentLog == nil {
+		return e.md.Replica.SealReplica
+	}
+	return e.md.AgentLog.SealDamaged
+}
+
+// isEpochsPrimary reports whether this node was promoted in the epoch of its last order.
+func (e *executor) isEpochsPrimary() bool {
+	stored := e.tokens.Now()
+	return stored.Role == lease.RolePrimary && stored.PrimaryEpoch == stored.Token.Epoch
 }
 
 // applierError adds the applier's error to the answer if received transactions remain unapplied.
@@ -361,7 +376,7 @@ func (e *executor) finishDemotion(gen uint64, within time.Duration) {
 func (e *executor) sealFenced(ctx context.Context, a *raftfsm.Answer) error {
 	ctx, cancel := context.WithTimeout(ctx, e.slow.Stretch(sealTimeout)+e.sealDelay())
 	defer cancel()
-	pos, err := e.md.Replica.SealReplica(ctx)
+	pos, err := e.sealer(false)(ctx)
 	if err != nil {
 		return err
 	}
