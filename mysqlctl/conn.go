@@ -140,7 +140,7 @@ func (s *Connections) connect(ctx context.Context) error {
 	if err == nil {
 		err = errors.Join(p.Warm(ctx, conn.ReadySessions), p.WarmTrackers(ctx, maxBarriers))
 	}
-	if conn.Exhausted(err) { // replenishSessions opens the missing sessions later
+	if flavor.Classify(err).NoFreeConnection() { // replenishSessions opens the missing sessions later
 		s.log.Warn("max_connections or max_user_connections leaves too few sessions for the agent: raise the limit", "err", err)
 		return nil
 	}

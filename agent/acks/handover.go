@@ -16,7 +16,6 @@ import (
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
-	"ha/mysqlctl/flavor"
 )
 
 // The job of acknowledging commits passes between the agent and mysqld in two steps. First both acknowledge, and
@@ -84,8 +83,7 @@ func (s *Server) connectionFailure(st *mysqlctl.Status) error {
 }
 
 func hitConnectionLimit(r *mysqlctl.ReplicaStatus) bool {
-	class := r.IOError.Class()
-	return r.IOState != "Yes" && (class == flavor.TooManyConnections || class == flavor.UserLimit)
+	return r.IOState != "Yes" && r.IOError.Class().NoFreeConnection()
 }
 
 // acksFor reports whether the agent is under orders to acknowledge the commits of mysqld's current source. Such

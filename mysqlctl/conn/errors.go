@@ -54,11 +54,6 @@ func AccountRefused(err error) bool {
 		flavor.PasswordMustChange, flavor.PrivilegeMissing, flavor.TableDenied)
 }
 
-// Exhausted reports whether the server cannot accept another session.
-func Exhausted(err error) bool {
-	return flavor.Is(err, flavor.TooManyConnections, flavor.OutOfResources, flavor.UserLimit)
-}
-
 // IsServerError reports whether err is an error that the server sent, rather than a failure to reach it.
 func IsServerError(err error) bool {
 	return flavor.Classify(err) != flavor.NoError

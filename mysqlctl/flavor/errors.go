@@ -49,6 +49,11 @@ const (
 	TLSFailed          // the handshake or the verification of the source failed
 )
 
+// NoFreeConnection reports whether the server runs, but cannot accept another session.
+func (c Class) NoFreeConnection() bool {
+	return c == TooManyConnections || c == UserLimit || c == OutOfResources
+}
+
 // classes maps the error numbers of MySQL and MariaDB to their classes. Errors are recognized by number because
 // lc_messages translates their text.
 var classes = map[int]Class{

@@ -97,7 +97,7 @@ func (l *Log) InspectSource(ctx context.Context, from raftfsm.Source) (*raftfsm.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s, err := l.login(ctx, &target{Source: from}, verify)
-	if class := refusal(err).Class(); class == flavor.TooManyConnections || class == flavor.UserLimit {
+	if refusal(err).Class().NoFreeConnection() {
 		return nil, coded.Refused(coded.CodeConnections,
 			"the old primary runs but has no free connection, so it may be committing without acknowledgements")
 	}
