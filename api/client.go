@@ -1,12 +1,10 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"strings"
@@ -18,10 +16,8 @@ import (
 	"ha/internal/wire"
 )
 
-const (
-	hedgeDelay      = 300 * time.Millisecond // delay before the next address is tried in parallel
-	maxResponseSize = 16 << 20               // maximum size of a response in bytes
-)
+// hedgeDelay is the delay before the next address is tried in parallel.
+const hedgeDelay = 300 * time.Millisecond
 
 // Client sends requests to the agents of one cluster. A request about the cluster can go to any of them.
 type Client struct {
@@ -59,11 +55,10 @@ func (c *Client) Get(ctx context.Context, path string, v any) (string, error) {
 			ask()
 		case a := <-answers:
 			open--
-			var own *coded.Error
 			switch {
 			case a.err == nil:
 				return a.addr, json.Unmarshal(a.body, v)
-			case errors.As(a.err, &own):
+			case IsOwnError(a.err):
 				refused = a.err
 			default:
 				failures = append(failures, a)
@@ -97,7 +92,7 @@ func (c *Client) Post(ctx context.Context, path string, in, out any) error {
 		var noQuorum *coded.Error // set if an agent knows no coordinator; an election may soon change that
 		for _, addr := range c.Addrs {
 			actx, cancel := context.WithTimeout(ctx, postTimeout)
-			a := c.do(actx, http.MethodPost, addr, path, body)
+			a := c.do(actx, http.MethodPost, addr, path, json.RawMessage(body))
 			cancel()
 			var own *coded.Error
 			switch {
@@ -128,66 +123,9 @@ const (
 	electionTimeout = 4 * time.Second // how long Post retries while a coordinator is being elected
 )
 
-func (c *Client) do(ctx context.Context, method, addr, path string, content []byte) answer {
-	req, err := http.NewRequestWithContext(ctx, method, "https://"+addr+path, bytes.NewReader(content))
-	if err != nil {
-		return answer{addr: addr, err: err}
-	}
-	resp, err := c.HTTP.Do(req)
-	if err != nil {
-		return answer{addr: addr, err: wire.ClassifyDialError(err)}
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseSize))
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = readError(resp.StatusCode, body)
-	}
-	return answer{addr: addr, body: body, err: wire.ClassifyDialError(err)}
-}
-
-// WriteJSON answers a request with a document.
-func WriteJSON(w http.ResponseWriter, v any) {
-	w.Header().Set("Content-Type", "application/json")
-	// A write error means that the client has disconnected.
-	_ = json.NewEncoder(w).Encode(v)
-}
-
-// WriteError writes err as the HTTP response, in a form from which [Client] restores its exit code, HA- code and hint.
-func WriteError(w http.ResponseWriter, err error) {
-	e := coded.From(err)
-	status := http.StatusInternalServerError
-	switch e.Exit {
-	case coded.ExitUsage:
-		status = http.StatusBadRequest
-	case coded.ExitRefused, coded.ExitBusy:
-		status = http.StatusConflict
-	case coded.ExitNoQuorum, coded.ExitUnreachable, coded.ExitNoPrimary:
-		status = http.StatusServiceUnavailable
-	case coded.ExitTimeout:
-		status = http.StatusGatewayTimeout
-	}
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(e)
-}
-
-// ErrUnknownPath means that an agent answered 404, because its release does not have the requested path.
-var ErrUnknownPath = errors.New("the agent runs another release of ha, which does not support this request")
-
-// ReadError decodes an error written by [WriteError]. It returns nil for any other body.
-func ReadError(body []byte) *coded.Error {
-	var e coded.Error
-	if json.Unmarshal(body, &e) == nil && e.Exit != 0 && e.Msg != "" {
-		return &e
-	}
-	return nil
-}
-
-func readError(status int, body []byte) error {
-	if e := ReadError(body); e != nil {
-		return e
-	}
-	return fmt.Errorf("HTTP status %d: %s", status, strings.TrimSpace(string(body[:min(len(body), 200)])))
+func (c *Client) do(ctx context.Context, method, addr, path string, in any) answer {
+	body, err := Call[json.RawMessage](ctx, c.HTTP, method, "https://"+addr+path, in)
+	return answer{addr: addr, body: body, err: err}
 }
 
 // unreachable returns an error that lists the addresses tried, why each failed, and what to do.

@@ -151,23 +151,17 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer free()
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	s, err := xtra.NewSender(stream.NewWriter(ctx, w, req.Throttle))
-	if err != nil {
-		api.WriteError(w, err)
-		return
-	}
-	defer s.Abort()
 	d.Log.Info("backup begins", "dir", d.dir())
 	began := time.Now()
-	m, err := d.take(ctx, s, req)
-	free() // the client may ask for the next backup as soon as it has the result
-	if err == nil {
-		err = s.End(m)
-	}
+	var m xtra.Manifest
+	err := stream.Respond(ctx, w, req.Throttle, func(s *xtra.Sender) (_ any, err error) {
+		defer free() // the client may ask for the next backup as soon as it has the result
+		m, err = d.take(ctx, s, req)
+		return m, err
+	})
 	d.count(err)
 	if err != nil {
 		d.Log.Warn("backup failed", "err", err)
-		_ = s.Note(stream.NoteError, coded.From(err)) // the client may have disconnected
 		return
 	}
 	d.Log.Info("backup done", "took", time.Since(began).Round(time.Millisecond), "bytes", m.Bytes)

@@ -5,7 +5,6 @@ package backup
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -44,7 +43,7 @@ func Fetch(ctx context.Context, client *http.Client, addr, dir string, req api.B
 	if err = os.Mkdir(data, 0o700); err == nil {
 		err = watchSpace(ctx, dir, fetchSpaceHint, func(ctx context.Context) (err error) {
 			m, err = receive(ctx, client, addr, req, progress, func(total int64) error { return requireSpace(dir, total, fetchSpaceHint) },
-				func(ctx context.Context, in io.Reader, note noteFunc, took func(int64)) (xtra.Tree, []byte, error) {
+				func(ctx context.Context, in io.Reader, note stream.NoteFunc, took func(int64)) (xtra.Tree, []byte, error) {
 					return xtra.Receive(ctx, in, data, note, took)
 				})
 			return err
@@ -61,9 +60,6 @@ func Fetch(ctx context.Context, client *http.Client, addr, dir string, req api.B
 	return m, nil
 }
 
-// noteFunc handles the progress and error messages in a backup stream.
-type noteFunc = func(kind string, text []byte) error
-
 // Receiver stores backups somewhere other than a directory.
 type Receiver interface {
 	Receive(ctx context.Context, name string, in io.Reader, note func(kind string, text []byte) error, progress func(n int64)) (xtra.Tree, []byte, error)
@@ -78,7 +74,7 @@ func fetchTo(
 ) (xtra.Manifest, error) {
 	name := xtra.BackupName(time.Now(), cluster)
 	m, err := receive(ctx, client, addr, req, progress, func(int64) error { return nil },
-		func(ctx context.Context, in io.Reader, note noteFunc, took func(int64)) (xtra.Tree, []byte, error) {
+		func(ctx context.Context, in io.Reader, note stream.NoteFunc, took func(int64)) (xtra.Tree, []byte, error) {
 			return to.Receive(ctx, name, in, note, took)
 		})
 	m.Name = name
@@ -113,7 +109,7 @@ func makePartial(dir string) (path string, release func(), err error) {
 // receive requests a backup, calls take to store it, and compares the stored files with the donor's checksums.
 // It calls checkSpace with the backup's size before the files arrive.
 func receive(ctx context.Context, client *http.Client, addr string, req api.BackupRequest, progress func(Progress), checkSpace func(total int64) error,
-	take func(ctx context.Context, in io.Reader, note noteFunc, took func(int64)) (xtra.Tree, []byte, error),
+	take func(ctx context.Context, in io.Reader, note stream.NoteFunc, took func(int64)) (xtra.Tree, []byte, error),
 ) (xtra.Manifest, error) {
 	var m xtra.Manifest
 	in, err := stream.Open(ctx, client, addr, api.PathBackup, req)
@@ -122,34 +118,21 @@ func receive(ctx context.Context, client *http.Client, addr string, req api.Back
 	}
 	defer in.Close()
 	at := Progress{}
-	note := func(kind string, text []byte) error {
-		switch kind {
-		case stream.NoteError:
-			return stream.Failure(text)
-		case stream.NoteProgress:
-			if err := json.Unmarshal(text, &at); err != nil {
-				return err
-			}
-			progress(at)
-			if at.Phase == "send" {
-				return checkSpace(at.Total)
-			}
+	note := stream.Notes(func(sent Progress) error {
+		at = sent
+		progress(at)
+		if at.Phase == "send" {
+			return checkSpace(at.Total)
 		}
 		return nil
-	}
+	})
 	took := func(n int64) {
 		at.Done += n
 		progress(at)
 	}
 	got, end, err := take(in.Context(), in, note, took)
-	if errors.Is(err, xtra.ErrTruncated) {
-		err = coded.Failed("lost the connection to the donor: %w", err)
-	}
-	if err != nil {
+	if err := stream.Result(end, err, &m); err != nil {
 		return m, in.Because(err)
-	}
-	if err := json.Unmarshal(end, &m); err != nil {
-		return m, fmt.Errorf("read the donor's list of files: %w", err)
 	}
 	if err := xtra.SameTree(got, m.Tree); err != nil {
 		return m, coded.Failed("the backup differs from what the donor sent: %w", err)

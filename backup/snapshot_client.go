@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -52,23 +51,14 @@ func (s *remoteSnapshot) ask(ctx context.Context, path string, req, result any, 
 		return err
 	}
 	defer in.Close()
-	end, err := xtra.ReceiveBlocks(in.Context(), in, io.Discard, func(kind string, text []byte) error {
-		var at Progress
-		if kind == stream.NoteError {
-			return stream.Failure(text)
-		}
-		if kind == stream.NoteProgress && json.Unmarshal(text, &at) == nil {
-			progress(at)
-		}
+	end, err := xtra.ReceiveBlocks(in.Context(), in, io.Discard, stream.Notes(func(at Progress) error {
+		progress(at)
 		return nil
-	})
-	if errors.Is(err, xtra.ErrTruncated) {
-		err = coded.Failed("lost the connection to the donor: %w", err)
-	}
-	if err != nil {
+	}))
+	if err := stream.Result(end, err, result); err != nil {
 		return in.Because(err)
 	}
-	return json.Unmarshal(end, result)
+	return nil
 }
 
 // create makes the donor clone its data.
@@ -124,16 +114,11 @@ func (s *remoteSnapshot) sendBase(ctx context.Context, base *pack.Member) error 
 		if err != nil {
 			return err
 		}
-		resp, err := s.client.Do(req)
+		resp, err := api.Do(s.client, req)
 		if err != nil {
 			return err
 		}
-		defer resp.Body.Close()
-		if resp.StatusCode == http.StatusOK {
-			return nil
-		}
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<16))
-		return stream.Failure(text)
+		return resp.Body.Close()
 	})
 }
 

@@ -100,7 +100,7 @@ func (d *Donor) serveSnapshot(w http.ResponseWriter, r *http.Request) {
 	var snap *snapshot
 	free := sync.OnceFunc(d.running.Unlock)
 	d.Log.Info("backup begins", "dir", d.dir())
-	err = respond(w, r, func(s *xtra.Sender) (any, error) {
+	err = stream.Respond(r.Context(), w, 0, func(s *xtra.Sender) (any, error) {
 		m, err := d.freshCopy(r.Context(), s, req.BackupRequest)
 		if err == nil {
 			snap, err = d.newSnapshot(m, req)
@@ -118,21 +118,6 @@ func (d *Donor) serveSnapshot(w http.ResponseWriter, r *http.Request) {
 		d.count(err)
 		free()
 	}
-}
-
-// respond answers with a stream that carries the progress of run, and then its result or its error.
-func respond(w http.ResponseWriter, r *http.Request, run func(*xtra.Sender) (any, error)) error {
-	s, err := xtra.NewSender(stream.NewWriter(r.Context(), w, 0))
-	if err != nil {
-		return err
-	}
-	defer s.Abort()
-	result, err := run(s)
-	if err != nil {
-		_ = s.Note(stream.NoteError, coded.From(err)) // the client may have disconnected
-		return err
-	}
-	return s.End(result)
 }
 
 func (s *snapshot) serveHold(w http.ResponseWriter, r *http.Request, _ api.SnapshotRef) error {
@@ -164,7 +149,7 @@ func (s *snapshot) serveBase(w http.ResponseWriter, r *http.Request, _ api.Snaps
 }
 
 func (s *snapshot) servePlan(w http.ResponseWriter, r *http.Request, ref api.SnapshotRef) error {
-	_ = respond(w, r, func(out *xtra.Sender) (any, error) { // the stream carries the error
+	_ = stream.Respond(r.Context(), w, 0, func(out *xtra.Sender) (any, error) { // the stream carries the error
 		var err error
 		if ref.Incremental {
 			err = runPhase(r.Context(), out, "compare", func(ctx context.Context, report func(done, total int64)) error {

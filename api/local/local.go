@@ -3,11 +3,8 @@
 package local
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -49,24 +46,11 @@ func AskSocket[Out any](ctx context.Context, socket, method, path string, in any
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
 	}}}
-	body, err := json.Marshal(in)
-	if err != nil {
-		return out, err
+	out, err = api.Call[Out](ctx, client, method, "http://local"+path, in)
+	if failed, ok := errors.AsType[*api.StatusError](err); ok {
+		return out, errors.New(failed.Text)
 	}
-	req, err := http.NewRequestWithContext(ctx, method, "http://local"+path, bytes.NewReader(body))
-	if err != nil {
-		return out, err
-	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return out, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, 1024))
-		return out, errors.New(string(bytes.TrimSpace(text)))
-	}
-	return out, json.NewDecoder(resp.Body).Decode(&out)
+	return out, err
 }
 
 // Ping fails if no agent with this configuration answers on this host.

@@ -24,21 +24,15 @@ func Dial(ctx context.Context, client *http.Client, addr, path string) (net.Conn
 	var resp *http.Response
 	if err == nil {
 		post.ContentLength, post.Close = -1, true
-		resp, err = client.Do(post)
+		resp, err = api.Do(client, post)
 	}
 	if err != nil {
-		end()
-		return nil, err
-	}
-	if resp.StatusCode != http.StatusOK {
 		_ = near.Close()
-		defer end()
-		defer resp.Body.Close()
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<16))
-		if own := api.ReadError(text); own != nil {
-			return nil, own
+		end()
+		if api.IsStatusError(err) {
+			return nil, coded.Failed("the agent at %s does not relay connections: %w", addr, err)
 		}
-		return nil, coded.Failed("the agent at %s does not relay connections: %s", addr, resp.Status)
+		return nil, err
 	}
 	go func() {
 		_, _ = io.Copy(far, resp.Body)

@@ -3,9 +3,7 @@
 package stream
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,7 +12,6 @@ import (
 	"ha/api"
 	"ha/internal/coded"
 	"ha/internal/wait"
-	"ha/internal/wire"
 )
 
 const (
@@ -23,20 +20,6 @@ const (
 	// Beat is how often a donor reports progress.
 	Beat = 500 * time.Millisecond
 )
-
-// Kinds of messages that a sender can put between the data in a stream.
-const (
-	NoteProgress = "progress" // api.BackupProgress
-	NoteError    = "error"    // coded.Error
-)
-
-// Failure decodes the error in a NoteError message.
-func Failure(text []byte) error {
-	if own := api.ReadError(text); own != nil {
-		return own
-	}
-	return coded.Failed("the donor failed: %s", text)
-}
 
 // Reader is an incoming stream. The caller must close it.
 type Reader struct {
@@ -48,14 +31,10 @@ type Reader struct {
 // Open posts req as JSON to path on the agent at addr (host:port) and returns the response stream.
 // A refusal is returned as the agent's own error. client must come from wire.StreamClient.
 func Open(ctx context.Context, client *http.Client, addr, path string, req any) (*Reader, error) {
-	body, err := json.Marshal(req)
-	if err != nil {
-		return nil, err
-	}
 	r := &Reader{}
 	r.ctx, r.watch = wait.NewWatchdog(ctx, Stall, fmt.Errorf("no data received from %s for %s", addr, Stall))
 	r.watch.Arm()
-	if err := r.open(client, addr, path, body); err != nil {
+	if err := r.open(client, addr, path, req); err != nil {
 		err = r.Because(err)
 		r.Close()
 		return nil, err
@@ -63,27 +42,18 @@ func Open(ctx context.Context, client *http.Client, addr, path string, req any) 
 	return r, nil
 }
 
-func (r *Reader) open(client *http.Client, addr, path string, body []byte) error {
-	post, err := http.NewRequestWithContext(r.ctx, http.MethodPost, "https://"+addr+path, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	resp, err := client.Do(post)
-	if err != nil {
-		return coded.Unreachable("open a stream from %s: %w", addr, wire.ClassifyDialError(err))
-	}
-	r.body = resp.Body
-	if resp.StatusCode == http.StatusOK {
+func (r *Reader) open(client *http.Client, addr, path string, req any) error {
+	resp, err := api.Send(r.ctx, client, http.MethodPost, "https://"+addr+path, req) //nolint:bodyclose // Close does that
+	switch {
+	case err == nil:
+		r.body = resp.Body
 		return nil
+	case api.IsOwnError(err):
+		return err
+	case api.IsStatusError(err):
+		return coded.Failed("%s: %w", addr, err)
 	}
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<16))
-	if own := api.ReadError(text); own != nil {
-		return own
-	}
-	if resp.StatusCode == http.StatusNotFound {
-		return coded.Failed("%s: %s: %w", addr, resp.Status, api.ErrUnknownPath)
-	}
-	return coded.Failed("%s: %s: %s", addr, resp.Status, bytes.TrimSpace(text))
+	return coded.Unreachable("open a stream from %s: %w", addr, err)
 }
 
 // Context returns a context that is canceled when the stream stalls or is closed.

@@ -139,12 +139,6 @@ func TestOpenIsRefused(t *testing.T) {
 			t.Errorf("%s: exit code %d: %v", name, coded.ExitCode(err), err)
 		}
 	}
-	if err := Failure(own); coded.ExitCode(err) != coded.ExitRefused {
-		t.Errorf("as a note: %v", err)
-	}
-	if err := Failure([]byte("what?")); !strings.Contains(err.Error(), "the donor failed: what?") {
-		t.Errorf("as words: %v", err)
-	}
 }
 
 // A stalled donor times out, both before and after its first response. A slow donor does not.

@@ -71,28 +71,21 @@ func (d *Donor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		api.WriteError(w, err)
 		return
 	}
-	s, err := xtra.NewSender(stream.NewWriter(r.Context(), w, 0))
-	if err != nil {
-		api.WriteError(w, err)
-		return
-	}
-	defer s.Abort()
 	d.Log.Info("copy started", "engine", e.Name)
 	began := time.Now()
 	var end api.CopyEnd
-	// The tool spools the redo log to d.Dir while it copies.
-	err = xtra.Watch(r.Context(), d.Dir, func(ctx context.Context) (err error) {
-		end, err = d.send(ctx, e, s, req.Throttle)
-		return err
-	})
-	free() // the client may ask for the next copy as soon as it has the result
-	if err == nil {
+	err = stream.Respond(r.Context(), w, 0, func(s *xtra.Sender) (any, error) {
+		defer free() // the client may ask for the next copy as soon as it has the result
+		// The tool spools the redo log to d.Dir while it copies.
+		err := xtra.Watch(r.Context(), d.Dir, func(ctx context.Context) (err error) {
+			end, err = d.send(ctx, e, s, req.Throttle)
+			return err
+		})
 		end.Server = version
-		err = s.End(end)
-	}
+		return end, err
+	})
 	if err != nil {
 		d.Log.Warn("copy failed", "engine", e.Name, "err", err)
-		_ = s.Note(stream.NoteError, coded.From(err)) // the recipient may have disconnected
 		return
 	}
 	d.Log.Info("copy done", "engine", e.Name, "took", time.Since(began).Round(time.Millisecond), "bytes", end.Bytes)

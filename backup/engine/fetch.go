@@ -3,7 +3,6 @@ package engine
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -144,31 +143,19 @@ func (e Engine) receive(ctx context.Context, client *http.Client, addr, dir stri
 	if err != nil {
 		return end, err
 	}
-	at := api.BackupProgress{}
-	note := func(kind string, text []byte) error {
-		switch kind {
-		case stream.NoteError:
-			return stream.Failure(text)
-		case stream.NoteProgress:
-			err := json.Unmarshal(text, &at)
-			progress(at)
-			return err
-		}
+	note := stream.Notes(func(at api.BackupProgress) error {
+		progress(at)
 		return nil
-	}
+	})
 	sum, buffered := e.newStreamSum(), bufio.NewWriterSize(to, blockSize)
 	text, err := xtra.ReceiveBlocks(in.Context(), in, io.MultiWriter(sum, buffered), note)
 	if err == nil {
 		err = buffered.Flush()
 	}
 	got := sum.Sum()
-	if errors.Is(err, xtra.ErrTruncated) {
-		err = coded.Failed("lost the connection to the donor: %w", err)
-	}
-	if err == nil {
-		if err = json.Unmarshal(text, &end); err == nil && got != (xtra.Sum{Bytes: end.Bytes, SHA256: end.SHA256}) {
-			err = coded.Failed("the stream differs from what the donor sent: received %d bytes, sent %d", got.Bytes, end.Bytes)
-		}
+	err = stream.Result(text, err, &end)
+	if err == nil && got != (xtra.Sum{Bytes: end.Bytes, SHA256: end.SHA256}) {
+		err = coded.Failed("the stream differs from what the donor sent: received %d bytes, sent %d", got.Bytes, end.Bytes)
 	}
 	// If the transfer failed, kill the unpacker before closing its input, so that it does not take the stream for
 	// complete. EPIPE means that the unpacker has already exited.

@@ -3,11 +3,10 @@ package search
 import (
 	"context"
 	"encoding/json"
-	"fmt"
+	"errors"
 	"io"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"ha/api"
@@ -98,7 +97,7 @@ type Note struct {
 // Ask has the agent at addr search the binary logs of its server. client must come from wire.StreamClient.
 func Ask(ctx context.Context, client *http.Client, addr string, q Query, report func(Progress)) (Result, error) {
 	in, err := stream.Open(ctx, client, addr, api.PathBinlogSearch, q)
-	if err != nil && strings.Contains(err.Error(), fmt.Sprint(http.StatusNotFound, " ", http.StatusText(http.StatusNotFound))) {
+	if errors.Is(err, api.ErrUnknownPath) {
 		return Result{}, coded.Errorf(coded.ExitRefused,
 			"the agent at %s cannot search binary logs: it is starting, is a witness, or runs an older release", addr).
 			WithHint("Choose another node with --node, or run the command on that host with --binlogs DIR.")

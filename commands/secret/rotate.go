@@ -3,12 +3,9 @@
 package secret
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -226,35 +223,17 @@ func (r *Rotation) send(ctx context.Context, secrets wire.Secrets, a Agent, step
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	step.Stored = r.Store != nil
-	body, err := json.Marshal(step)
-	if err != nil {
+	state, err = api.Call[api.SecretState](ctx, client, http.MethodPost, "https://"+a.Addr+api.PathSecret, step)
+	switch {
+	case err == nil, api.IsOwnError(err), errors.Is(err, wire.ErrWrongSecret):
 		return state, err
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+a.Addr+api.PathSecret, bytes.NewReader(body))
-	if err != nil {
-		return state, err
-	}
-	resp, err := client.Do(req)
-	if err = wire.ClassifyDialError(err); errors.Is(err, wire.ErrWrongSecret) {
-		return state, err
-	}
-	if err != nil {
-		return state, coded.Unreachable("the agent of %s does not answer: %w", a.Name, err).
-			WithHint("All agents have to take part: start the missing agent or, if its host is permanently lost, run ha remove %s --gone. "+
-				"Then repeat `ha secret rotate`.", a.Name)
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
-	switch own := api.ReadError(text); {
-	case err != nil:
-		return state, err
-	case own != nil:
-		return state, own
-	case resp.StatusCode == http.StatusNotFound:
+	case errors.Is(err, api.ErrUnknownPath):
 		return state, coded.Refused(coded.CodeOldAgent, "the agent of %s runs a release that cannot change its secret", a.Name).
 			WithHint("Upgrade all agents first. Nothing has changed.")
-	case resp.StatusCode != http.StatusOK:
-		return state, coded.Failed("%s: %s", a.Name, resp.Status)
+	case api.IsStatusError(err):
+		return state, coded.Failed("%s: %w", a.Name, err)
 	}
-	return state, json.Unmarshal(text, &state)
+	return state, coded.Unreachable("the agent of %s does not answer: %w", a.Name, err).
+		WithHint("All agents have to take part: start the missing agent or, if its host is permanently lost, run ha remove %s --gone. "+
+			"Then repeat `ha secret rotate`.", a.Name)
 }

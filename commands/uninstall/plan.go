@@ -68,9 +68,11 @@ func (u *Uninstall) inspect(ctx context.Context, dryRun bool) error {
 		return err
 	}
 	u.Departure, err = local.Ask[api.Departure](ctx, &u.cfg, http.MethodPost, api.PathDeparture, api.AskDeparture{DryRun: dryRun})
+	if api.IsOwnError(err) {
+		return err
+	}
 	if err != nil {
-		return cmp.Or(api.ReadError([]byte(err.Error())),
-			coded.Failed("ask the agent for mysqld's settings: %w", err).WithHint("if ha was upgraded: systemctl restart ha"))
+		return coded.Failed("ask the agent for mysqld's settings: %w", err).WithHint("if ha was upgraded: systemctl restart ha")
 	}
 	u.relocate()
 	return nil

@@ -4,12 +4,10 @@
 package rpc
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"sync"
 	"time"
@@ -27,11 +25,8 @@ const StatusTimeout = time.Second
 // CoordinatorTimeout limits one request to the coordinator.
 const CoordinatorTimeout = 10 * time.Second
 
-// Size limits for request and reply bodies, and for error replies. A body can be large if it contains GTID sets.
-const (
-	maxBody  = 16 << 20
-	maxError = 64 << 10
-)
+// maxBody limits the size of a request, which can be large if it contains GTID sets.
+const maxBody = 16 << 20
 
 // Get returns a handler for a request without a body. The handler replies with the result of get as JSON.
 func Get[T any](get func(context.Context) (T, error)) http.HandlerFunc {
@@ -83,42 +78,19 @@ func Reply(w http.ResponseWriter, doc any, err error) {
 
 // Call posts the value in as JSON to another agent and returns the reply. It sends a GET request if in is nil.
 func Call[Out any](ctx context.Context, client *http.Client, addr, path string, in any) (Out, error) {
-	var out Out
-	method, body := http.MethodGet, io.Reader(nil)
-	if in != nil {
-		b, err := json.Marshal(in)
-		if err != nil {
-			return out, fmt.Errorf("encode request: %w", err)
-		}
-		method, body = http.MethodPost, bytes.NewReader(b)
+	method := http.MethodPost
+	if in == nil {
+		method = http.MethodGet
 	}
-	req, err := http.NewRequestWithContext(ctx, method, "https://"+addr+path, body)
-	if err != nil {
-		return out, fmt.Errorf("request to %s: %w", addr, err)
-	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return out, wire.ClassifyDialError(err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, maxError))
-		if own := api.ReadError(text); own != nil {
-			return out, own
-		}
-		err := fmt.Errorf("%s%s: %s: %s", addr, path, resp.Status, bytes.TrimSpace(text[:min(len(text), 1024)]))
-		if resp.StatusCode == http.StatusMisdirectedRequest {
-			err = fmt.Errorf("%w (%s)", coordinator.ErrNotCoordinator, addr)
-		}
-		if resp.StatusCode == http.StatusNotFound {
-			err = fmt.Errorf("%w: %w", api.ErrUnknownPath, err)
-		}
+	out, err := api.Call[Out](ctx, client, method, "https://"+addr+path, in)
+	failed, ok := errors.AsType[*api.StatusError](err)
+	switch {
+	case !ok:
 		return out, err
+	case failed.Status == http.StatusMisdirectedRequest:
+		return out, fmt.Errorf("%w (%s)", coordinator.ErrNotCoordinator, addr)
 	}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxBody)).Decode(&out); err != nil {
-		return out, fmt.Errorf("read the reply of %s: %w", addr, err)
-	}
-	return out, nil
+	return out, fmt.Errorf("%s%s: %w", addr, path, err)
 }
 
 // CallWithin is like [Call], with a timeout.
