@@ -22,6 +22,7 @@ import (
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/option"
+	"ha/mysqlctl/process"
 	"ha/mysqlctl/variable"
 )
 
@@ -271,8 +272,8 @@ func (s *Server) ApplyOption(ctx context.Context, name string) error {
 // hasValueFromStart reports whether a variable has the value that mysqld's command line gave it. For some variables, such
 // as the time zone, that is what DEFAULT means until the next start.
 func (s *Server) hasValueFromStart(ctx context.Context, name string) bool {
-	line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.Process.PID())) // empty if mysqld has exited
-	started := option.Parse(strings.Split(string(line), "\x00"))
+	args, _ := process.CommandLine(s.Process.PID()) // empty if mysqld has exited
+	started := option.Parse(args)
 	if !started.Has(name) {
 		return false
 	}

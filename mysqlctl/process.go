@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -214,13 +213,13 @@ func (s *Process) ProcessID() string {
 // StartedByAgent reports whether ha started the running mysqld, as opposed to an operator, a package or an init
 // system, which may have used other settings.
 func (s *Process) StartedByAgent() bool {
-	args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.PID()))
-	return err != nil || len(args) == 0 || StartedFor(string(args), s.cfg.Socket) // an exiting process has no command line
+	args, err := process.CommandLine(s.PID())
+	return err != nil || len(args) == 0 || StartedFor(args, s.cfg.Socket) // an exiting process has no command line
 }
 
-// StartedFor reports whether a command line from /proc is that of a mysqld that ha started for socket.
-func StartedFor(args, socket string) bool {
-	return slices.Contains(strings.Split(args, "\x00"), "--init-file="+initFileOf(socket))
+// StartedFor reports whether a command line is that of a mysqld that ha started for socket.
+func StartedFor(args []string, socket string) bool {
+	return slices.Contains(args, "--init-file="+initFileOf(socket))
 }
 
 // Terminate sends SIGTERM, which needs no login, and waits until mysqld has exited. Do not use it on a

@@ -2,17 +2,15 @@ package mysqlctl
 
 import (
 	"crypto/rand"
-	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
-	"net"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"ha/internal/fsutil"
+	"ha/internal/selfsigned"
 	"ha/internal/statefile"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
@@ -85,26 +83,9 @@ func (c Config) certifiedHosts() []string {
 
 // selfSigned returns a new key and a certificate for hosts, in PEM. The key is RSA because all clients support that.
 func selfSigned(hosts []string, now time.Time) ([]byte, error) {
-	key, err := rsa.GenerateKey(rand.Reader, minRSA)
-	if err != nil {
-		return nil, err
-	}
-	c := &x509.Certificate{
+	return selfsigned.RSA(minRSA, &x509.Certificate{
 		Subject:   pkix.Name{CommonName: "ha server " + rand.Text()},
 		NotBefore: now.AddDate(-1, 0, 0), // a replica's clock may be behind
 		NotAfter:  now.AddDate(certificateYears, 0, 0), BasicConstraintsValid: true,
-	}
-	for _, host := range hosts {
-		if ip := net.ParseIP(host); ip != nil {
-			c.IPAddresses = append(c.IPAddresses, ip)
-		} else {
-			c.DNSNames = append(c.DNSNames, host)
-		}
-	}
-	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
-	if err != nil {
-		return nil, err
-	}
-	private := pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)})
-	return append(private, encodePEM(der)...), nil
+	}, hosts...)
 }

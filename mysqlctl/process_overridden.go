@@ -3,14 +3,13 @@ package mysqlctl
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/option"
+	"ha/mysqlctl/process"
 	"ha/mysqlctl/variable"
 )
 
@@ -57,8 +56,10 @@ func (s *StartOptions) Started(ctx context.Context) (Started, error) {
 		return Started{}, err
 	}
 	st := Started{Args: s.startArgs(fl, initFileOf(s.cfg.Socket), w)}
-	if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.proc.PID())); err == nil && s.proc.PID() != 0 {
-		all := strings.Split(strings.TrimSuffix(strings.TrimRight(string(line), "\x00"), "\x00"+withoutZone), "\x00")
+	if all, _ := process.CommandLine(s.proc.PID()); len(all) > 0 {
+		if lacksZone(all) {
+			all = all[:len(all)-1]
+		}
 		first := slices.IndexFunc(all, func(arg string) bool { return strings.HasPrefix(arg, "--defaults-file=") || arg == "--no-defaults" })
 		st.Running, st.Args = true, all[max(first, 0):] // skip the program and its loader
 	}

@@ -6,12 +6,11 @@ package mysqlctl
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
 	"strings"
 
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/option"
+	"ha/mysqlctl/process"
 )
 
 // ZoneOption is the option that sets the server's time zone.
@@ -36,11 +35,14 @@ func (s *Server) mayStartWithoutZone(failure error) bool {
 	return LacksZone(failure) && (s.cfg.InspectOnly || !datadir.MayHaveUserSchemas(s.cfg.DataDir))
 }
 
+// lacksZone reports whether a command line is that of a server that was started without its time zone.
+func lacksZone(args []string) bool { return len(args) > 0 && args[len(args)-1] == withoutZone }
+
 // CompleteZone gives a server that was started without its time zone that zone. It returns the server's error while
 // the tables still lack it.
 func (s *Server) CompleteZone(ctx context.Context) error {
-	line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.Process.PID())) // empty if mysqld has exited
-	if !strings.HasSuffix(string(line), withoutZone+"\x00") {
+	args, _ := process.CommandLine(s.Process.PID()) // empty if mysqld has exited
+	if !lacksZone(args) {
 		return nil
 	}
 	wanted, err := configured(ctx, s.cfg)

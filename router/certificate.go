@@ -1,16 +1,13 @@
 package router
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"net"
 	"time"
 
 	"ha/internal/coded"
+	"ha/internal/selfsigned"
 )
 
 // clientTLS returns the TLS configuration that is offered to clients. Without files, it has a new self-signed
@@ -39,19 +36,15 @@ func certificate(certFile, keyFile string) (tls.Certificate, error) {
 }
 
 func selfSigned() (tls.Certificate, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	template := &x509.Certificate{
+	text, err := selfsigned.ECDSA(&x509.Certificate{
 		Subject:     pkix.Name{CommonName: "ha router"},
 		NotBefore:   time.Now().AddDate(0, 0, -1),
 		NotAfter:    time.Now().AddDate(10, 0, 0),
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-		DNSNames:    []string{"localhost"},
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
+	}, "localhost", "127.0.0.1", "::1")
+	if err != nil {
+		return tls.Certificate{}, err
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
+	return tls.X509KeyPair(text, text)
 }

@@ -36,6 +36,7 @@ var rules = map[string]rule{
 	"internal/fsutil":          {layer: 0, also: "internal/platform"},
 	"internal/fsutil/disktest": {layer: 0, also: "internal/fsutil"},
 	"internal/hostnames":       {layer: 0, also: "internal/statefile internal/wait"},
+	"internal/systemctl":       {layer: 0, also: "internal/coded"},
 	"internal/statefile":       {layer: 0, also: "internal/fsutil"},
 	"internal/schedule":        {layer: 0, also: "mysqlctl/gtid"},
 	"internal/history":         {layer: 0, also: "mysqlctl/gtid"},

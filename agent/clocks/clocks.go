@@ -16,6 +16,7 @@ import (
 	"ha/agent/component"
 	"ha/agent/node/lease"
 	"ha/internal/coded"
+	"ha/internal/platform"
 	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/raftfsm"
@@ -46,7 +47,7 @@ func New(env *component.Env, uptime lease.Clock) *Service {
 	if uptime == nil {
 		uptime = lease.SystemClock{}
 	}
-	boot, _ := lease.BootID() // the node does not start without it
+	boot, _ := platform.BootID() // the node does not start without it
 	return open(env, func() reading { return reading{time.Now().UTC(), boot, uptime.Boottime()} })
 }
 

@@ -75,9 +75,9 @@ const servedEvery = 10 * time.Second
 func (svc *VIP) watchServed(ctx context.Context) {
 	for {
 		var bad []raftfsm.Problem
-		if on := host.Listeners("/proc/net/tcp", "/proc/net/tcp6"); len(on[svc.Config.MySQL.Port]) > 0 {
+		if on := host.Listeners(svc.Config.MySQL.Port); len(on) > 0 {
 			for _, v := range svc.Config.VIPAddresses() {
-				if !host.Accepts(on[svc.Config.MySQL.Port], v.Addr) {
+				if !host.Accepts(on, v.Addr) {
 					bad = append(bad, raftfsm.Problem{Code: coded.CodeVIPNotServed, Text: fmt.Sprintf(
 						"mysqld does not listen on the virtual IP %s because it was started before the address was configured: restart mysqld", v.Addr)})
 				}

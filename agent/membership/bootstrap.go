@@ -221,7 +221,7 @@ func (svc *Service) checkExistingData(ctx context.Context) error {
 			WithHint("the agent starts mysqld itself: stop this mysqld, make sure that nothing restarts it (systemctl disable mysql), " +
 				"and start the agent again")
 	}
-	if addr, err := netip.ParseAddr(c.Host); err == nil && host.Accepts(host.Listeners("/proc/net/tcp", "/proc/net/tcp6")[c.Port], addr) {
+	if addr, err := netip.ParseAddr(c.Host); err == nil && host.Accepts(host.Listeners(c.Port), addr) {
 		return coded.Refused(coded.CodeMysqldRunning, "port %d of %s is already in use, probably by another mysqld", c.Port, c.Host).
 			WithHint("stop that process, or give this server another port (mysql.port)")
 	}

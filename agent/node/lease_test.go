@@ -12,6 +12,7 @@ import (
 	"ha/agent/node/lease"
 	"ha/agent/node/nodetest"
 	"ha/agent/node/observer"
+	"ha/internal/platform"
 	"ha/raftfsm"
 )
 
@@ -123,7 +124,7 @@ func TestFenceOfAServerOpenedByHand(t *testing.T) {
 }
 
 func TestStartUp(t *testing.T) {
-	boot, err := lease.BootID()
+	boot, err := platform.BootID()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,6 +21,7 @@ import (
 	"ha/agent/node/slowdown"
 	"ha/agent/node/supervisor"
 	"ha/internal/coded"
+	"ha/internal/platform"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/gtid"
@@ -157,7 +158,7 @@ func New(cfg Config) (*Node, error) {
 		cfg.Alone = func() bool { return false }
 	}
 	cfg.StartTimeout = cmp.Or(cfg.StartTimeout, 10*time.Minute)
-	boot, err := lease.BootID()
+	boot, err := platform.BootID()
 	if err != nil {
 		return nil, err
 	}

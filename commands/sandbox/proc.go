@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ha/internal/platform"
+	"ha/mysqlctl/process"
 )
 
 // proc is a sandbox process, identified by a sandbox path in its command line. Unlike a pid
@@ -44,11 +45,10 @@ func (s *Sandbox) procs() []proc {
 
 // identify reports whether pid belongs to the sandbox, and returns its node and kind.
 func (s *Sandbox) identify(pid int) (proc, bool) {
-	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline")
-	if err != nil || len(text) == 0 {
+	args, _ := process.CommandLine(pid)
+	if len(args) == 0 {
 		return proc{}, false
 	}
-	args := strings.Split(strings.TrimRight(string(text), "\x00"), "\x00")
 	kind, path := classify(args)
 	if kind == "" {
 		return proc{}, false

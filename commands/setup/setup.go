@@ -55,7 +55,7 @@ type Host struct {
 
 // ThisHost returns this machine. progress receives the current activity, and note what must stay visible.
 func ThisHost(progress, note func(string)) *Host {
-	return &Host{root: "/", systemctl: systemctl, check: checkHost, status: fetchStatus, rebuilds: fetchRebuilds, progress: progress, note: note}
+	return &Host{root: "/", systemctl: runSystemctl, check: checkHost, status: fetchStatus, rebuilds: fetchRebuilds, progress: progress, note: note}
 }
 
 func (h *Host) path(name string) string { return filepath.Join(h.root, name) }

@@ -9,23 +9,20 @@ import (
 
 	"ha/internal/coded"
 	"ha/internal/fsutil"
+	"ha/internal/systemctl"
 )
 
 // unitTimeout allows for a slow shutdown of mysqld.
 const unitTimeout = 15 * time.Minute
 
-func systemctl(ctx context.Context, args ...string) (string, error) {
+func runSystemctl(ctx context.Context, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
 	defer cancel()
-	var complaint strings.Builder
-	cmd := exec.CommandContext(ctx, "systemctl", args...)
-	cmd.Stderr = &complaint
-	out, err := cmd.Output()
+	out, err := systemctl.Output(ctx, args...)
 	if err != nil {
-		err = coded.Failed("systemctl %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(complaint.String())).
-			WithHint("Correct that, and run the command again.")
+		return out, coded.Failed("%w", err).WithHint("Correct that, and run the command again.")
 	}
-	return strings.TrimSpace(string(out)), err
+	return out, nil
 }
 
 // unit is a systemd unit with the answers of is-enabled and is-active.

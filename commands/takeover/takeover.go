@@ -10,7 +10,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"strings"
 
 	"ha/config"
@@ -19,6 +18,7 @@ import (
 	"ha/internal/coded"
 	"ha/mysqlctl"
 	"ha/mysqlctl/external"
+	"ha/mysqlctl/process"
 )
 
 // Takeover is the plan for putting this host's mysqld under an agent's control.
@@ -90,11 +90,11 @@ func Plan(ctx context.Context, c *config.Config, login string, discard []string)
 	if err := t.checkCluster(ctx); err != nil {
 		return nil, err
 	}
-	args, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	args, err := process.CommandLine(pid)
 	if err != nil {
 		return nil, coded.Failed("read how mysqld was started: %w", err)
 	}
-	t.before.Args = strings.Split(strings.TrimRight(string(args), "\x00"), "\x00")
+	t.before.Args = args
 	if err := h.LogInWith(login); err != nil {
 		return nil, err
 	}

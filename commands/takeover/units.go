@@ -6,15 +6,14 @@ import (
 	"context"
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"ha/internal/coded"
+	"ha/internal/systemctl"
 	"ha/internal/wait"
 )
 
@@ -25,20 +24,11 @@ const shutdownTimeout = 10 * time.Minute
 // because it cannot start while mysqld runs, and would start mysqld again after it has stopped.
 func (b before) switchUnits(ctx context.Context, verb string) error {
 	if b.Socket != "" {
-		if err := Systemctl(ctx, verb, "--now", b.Socket); err != nil {
+		if err := systemctl.Run(ctx, verb, "--now", b.Socket); err != nil {
 			return err
 		}
 	}
-	return Systemctl(ctx, verb, "--now", b.Unit)
-}
-
-// Systemctl runs systemctl, and returns its output as part of any error.
-func Systemctl(ctx context.Context, args ...string) error {
-	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
-	if err != nil {
-		return coded.Failed("systemctl %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))
-	}
-	return nil
+	return systemctl.Run(ctx, verb, "--now", b.Unit)
 }
 
 // StopProcess shuts mysqld down cleanly and waits until it has exited.
@@ -62,21 +52,15 @@ const (
 	stepDownUnit = "ha-step-down.service"
 )
 
-// Property returns a property of a unit, or "" if systemd does not tell.
-func Property(ctx context.Context, unit, name string) string {
-	out, _ := exec.CommandContext(ctx, "systemctl", "show", "--value", "-p", name, unit).Output()
-	return strings.TrimSpace(string(out))
-}
-
 // DisableAgent stops ha's units and keeps them from starting at boot. mysqld keeps running.
 func DisableAgent(ctx context.Context) error {
-	if Property(ctx, stepDownUnit, "LoadState") == "loaded" {
+	if systemctl.Property(ctx, stepDownUnit, "LoadState") == "loaded" {
 		if err := disableStepDown(ctx); err != nil {
 			return err
 		}
 	}
 	defer syscall.Sync()
-	return Systemctl(ctx, "disable", "--now", AgentUnit)
+	return systemctl.Run(ctx, "disable", "--now", AgentUnit)
 }
 
 // disableStepDown stops the unit without its ExecStop, which would otherwise act on mysqld at the next shutdown.
@@ -86,5 +70,5 @@ func disableStepDown(ctx context.Context) error {
 		os.WriteFile(dropIn, []byte("[Unit]\nRefuseManualStop=no\n[Service]\nExecStop=\n"), 0o644)); err != nil {
 		return err
 	}
-	return errors.Join(Systemctl(ctx, "disable", "--now", stepDownUnit), os.Remove(dropIn)) // disable reloads the units
+	return errors.Join(systemctl.Run(ctx, "disable", "--now", stepDownUnit), os.Remove(dropIn)) // disable reloads the units
 }

@@ -43,13 +43,10 @@ func walk(path string, depth int, visit func(file, line string)) {
 	forServer := false
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
-		if dir, ok := strings.CutPrefix(line, "!includedir"); ok {
-			files, _ := filepath.Glob(filepath.Join(strings.TrimSpace(dir), "*.cnf"))
-			for _, file := range files {
+		if include, ok := optionfile.ParseInclude(line); ok {
+			for _, file := range include.Files() {
 				walk(file, depth+1, visit)
 			}
-		} else if file, ok := strings.CutPrefix(line, "!include"); ok {
-			walk(strings.TrimSpace(file), depth+1, visit)
 		} else if strings.HasPrefix(line, "[") {
 			forServer = serverGroup.MatchString(line)
 		} else if forServer && line != "" {

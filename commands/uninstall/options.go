@@ -43,13 +43,14 @@ func placeOptions(read []string, agents string) (myCnf, file string, err error) 
 	dir := filepath.Dir(myCnf)
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
-		if name, ok := strings.CutPrefix(line, "!includedir"); ok {
-			dir = strings.TrimSpace(name)
+		if include, _ := optionfile.ParseInclude(line); include.IsDir {
+			dir = include.Path
 		} else if line != "" && line[0] != '#' && line[0] != ';' { // this line would override the directory
 			dir = filepath.Dir(myCnf)
 		}
 	}
-	if files, _ := filepath.Glob(filepath.Join(dir, "*.cnf")); len(files) > 0 && filepath.Base(slices.Max(files)) > optionFileName { // so would this file
+	files := optionfile.Include{Path: dir, IsDir: true}.Files()
+	if len(files) > 0 && filepath.Base(slices.Max(files)) > optionFileName { // so would this file
 		dir = filepath.Dir(myCnf)
 	}
 	return myCnf, filepath.Join(dir, optionFileName), nil

@@ -11,8 +11,8 @@ import (
 
 	"ha/api"
 	"ha/api/local"
-	"ha/commands/takeover"
 	"ha/internal/coded"
+	"ha/internal/systemctl"
 	"ha/raftfsm"
 )
 
@@ -23,12 +23,12 @@ func (u *Uninstall) Plan(ctx context.Context) error {
 		self, err := u.self(ctx)
 		if u.isPrimary() {
 			// If the host has booted with both units enabled, the server's own may have started mysqld.
-			handedOver := len(self.State.Members) == 1 && takeover.Systemctl(ctx, "is-active", u.Unit) == nil
-			u.resumes = handedOver || err != nil && takeover.Systemctl(ctx, "is-enabled", agentUnit) != nil
+			handedOver := len(self.State.Members) == 1 && systemctl.Run(ctx, "is-active", u.Unit) == nil
+			u.resumes = handedOver || err != nil && systemctl.Run(ctx, "is-enabled", agentUnit) != nil
 		} else {
 			m, member := self.State.Member(u.Node)
 			u.resumes = u.Done > 0 || !member || m.Leaving
-			if u.Done > 1 && takeover.Systemctl(ctx, "is-enabled", agentUnit) == nil { // `ha setup` has switched the units back
+			if u.Done > 1 && systemctl.Run(ctx, "is-enabled", agentUnit) == nil { // `ha setup` has switched the units back
 				u.Done = 1
 			}
 		}
@@ -55,7 +55,7 @@ func (u *Uninstall) inspect(ctx context.Context, dryRun bool) error {
 	if err := checkNode(&self); err != nil {
 		return err
 	}
-	if takeover.Systemctl(ctx, "is-active", agentUnit) != nil {
+	if systemctl.Run(ctx, "is-active", agentUnit) != nil {
 		return coded.Refused(coded.CodeNotReady, "the agent does not run as %s", agentUnit).WithHint("this command needs systemd: see docs/guides/uninstall.md")
 	}
 	u.journal = journal{Node: self.Node}

@@ -10,9 +10,9 @@ import (
 	"regexp"
 	"strings"
 
-	"ha/commands/takeover"
 	"ha/health/doctor"
 	"ha/internal/coded"
+	"ha/internal/systemctl"
 )
 
 // frozenFile keeps Debian's mysql.service from starting. An interrupted dpkg leaves it behind: see deploy/packages/dpkg.cfg.
@@ -34,11 +34,11 @@ type server struct{ unit, user, program, dataDir string }
 
 func readService(ctx context.Context, name string) service {
 	s := service{
-		name:         takeover.Property(ctx, name, "Id"), // an alias cannot be enabled
-		user:         takeover.Property(ctx, name, "User"),
-		execStart:    takeover.Property(ctx, name, "ExecStart"),
-		active:       takeover.Property(ctx, name, "ActiveState") == "active",
-		protectsHome: takeover.Property(ctx, name, "ProtectHome") == "yes",
+		name:         systemctl.Property(ctx, name, "Id"), // an alias cannot be enabled
+		user:         systemctl.Property(ctx, name, "User"),
+		execStart:    systemctl.Property(ctx, name, "ExecStart"),
+		active:       systemctl.Property(ctx, name, "ActiveState") == "active",
+		protectsHome: systemctl.Property(ctx, name, "ProtectHome") == "yes",
 	}
 	_, err := os.Lstat(frozenFile)
 	s.frozen = err == nil && s.name == "mysql.service"

@@ -15,6 +15,7 @@ import (
 	"ha/config/host"
 	"ha/health/doctor"
 	"ha/internal/coded"
+	"ha/internal/systemctl"
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/conn"
@@ -106,10 +107,10 @@ func (u *Uninstall) switchUnits(ctx context.Context) error {
 	if err := u.writeOptions(); err != nil {
 		return err
 	}
-	if err := takeover.Systemctl(ctx, "enable", u.Unit); err != nil {
+	if err := systemctl.Run(ctx, "enable", u.Unit); err != nil {
 		return err
 	}
-	if err := takeover.Systemctl(ctx, "stop", agentUnit); err != nil { // it would persist super_read_only again
+	if err := systemctl.Run(ctx, "stop", agentUnit); err != nil { // it would persist super_read_only again
 		return err
 	}
 	if err := datadir.ResetReadOnly(u.cfg.MySQL.DataDir); err != nil {

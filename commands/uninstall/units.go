@@ -7,6 +7,7 @@ import (
 
 	"ha/commands/takeover"
 	"ha/internal/coded"
+	"ha/internal/systemctl"
 )
 
 const agentUnit = takeover.AgentUnit
@@ -16,7 +17,7 @@ var defaultsFileArg = regexp.MustCompile(`--defaults-file=(\S+)`)
 // findUnit finds the server's own service and the my.cnf that it reads.
 func (u *Uninstall) findUnit(ctx context.Context) (err error) {
 	for _, name := range []string{takeover.FormerUnit(&u.cfg), "mariadb.service", "mysql.service", "mysqld.service"} {
-		if name == "" || takeover.Property(ctx, name, "LoadState") != "loaded" {
+		if name == "" || systemctl.Property(ctx, name, "LoadState") != "loaded" {
 			continue
 		}
 		s := readService(ctx, name)
@@ -38,7 +39,7 @@ func (u *Uninstall) findUnit(ctx context.Context) (err error) {
 
 // startServer starts the server's own unit.
 func (u *Uninstall) startServer(ctx context.Context) error {
-	err := takeover.Systemctl(ctx, "start", u.Unit)
+	err := systemctl.Run(ctx, "start", u.Unit)
 	if err == nil {
 		return nil
 	}

@@ -18,9 +18,12 @@ func Accepts(listeners []netip.Addr, addr netip.Addr) bool {
 	})
 }
 
-// Listeners returns the listening TCP addresses by port, from files like /proc/net/tcp. It skips
-// unreadable files.
-func Listeners(files ...string) map[int][]netip.Addr {
+// Listeners returns the addresses on which this host listens at a TCP port.
+func Listeners(port int) []netip.Addr { return readListeners("/proc/net/tcp", "/proc/net/tcp6")[port] }
+
+// readListeners returns the listening addresses by port. It skips unreadable files. Package procfs has deprecated its
+// readers of these files.
+func readListeners(files ...string) map[int][]netip.Addr {
 	out := make(map[int][]netip.Addr)
 	for _, name := range files {
 		f, err := os.Open(name)

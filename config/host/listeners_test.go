@@ -17,7 +17,7 @@ func TestListeners(t *testing.T) {
    0: 00000000000000000000000000000000:0CEB 00000000000000000000000000000000:0000 0A
    1: 000000FD000000000000000001000000:0CEA 00000000000000000000000000000000:0000 0A
 `)
-	on := Listeners(v4, v6, "/nonexistent")
+	on := readListeners(v4, v6, "/nonexistent")
 	for _, c := range []struct {
 		port int
 		addr string

@@ -12,6 +12,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/platform"
 	"ha/mysqlctl"
+	"ha/mysqlctl/process"
 )
 
 func (h *Host) read(name string) string {
@@ -89,7 +90,11 @@ func (h *Host) mysqld() (pid int, ours bool) {
 	if !locked {
 		return 0, false
 	}
-	return pid, mysqlctl.StartedFor(h.read(fmt.Sprintf("/proc/%d/cmdline", pid)), h.Mysqld.Socket)
+	return pid, mysqlctl.StartedFor(h.commandLine(pid), h.Mysqld.Socket)
+}
+
+func (h *Host) commandLine(pid int) []string {
+	return process.SplitCommandLine(h.read(fmt.Sprintf("/proc/%d/cmdline", pid)))
 }
 
 // ExistingMysqld finds the mysqld that uses the configured data directory, and reports whether an agent started it.

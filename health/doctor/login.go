@@ -28,7 +28,7 @@ func (h *Host) findSocket() {
 	if pid == 0 || ours {
 		return
 	}
-	for arg := range strings.SplitSeq(h.read(fmt.Sprintf("/proc/%d/cmdline", pid)), "\x00") {
+	for _, arg := range h.commandLine(pid) {
 		if path, ok := strings.CutPrefix(arg, "--socket="); ok {
 			h.Mysqld.Socket = path
 			return

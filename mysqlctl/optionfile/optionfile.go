@@ -14,6 +14,35 @@ import (
 // MaxIncludeDepth is how deeply mysqld follows !include and !includedir.
 const MaxIncludeDepth = 10
 
+// Include is an !include or !includedir line.
+type Include struct {
+	Path  string
+	IsDir bool
+}
+
+// ParseInclude parses a line without leading space. It reports whether that is such a line.
+func ParseInclude(line string) (Include, bool) {
+	if dir, ok := strings.CutPrefix(line, "!includedir"); ok {
+		return Include{Path: strings.TrimSpace(dir), IsDir: true}, true
+	}
+	file, ok := strings.CutPrefix(line, "!include")
+	return Include{Path: strings.TrimSpace(file)}, ok
+}
+
+// Files returns the files that mysqld reads for the line, in its order.
+func (i Include) Files() (paths []string) {
+	if !i.IsDir {
+		return []string{i.Path}
+	}
+	entries, _ := os.ReadDir(i.Path) // mysqld reports an unreadable directory
+	for _, e := range entries {
+		if filepath.Ext(e.Name()) == ".cnf" {
+			paths = append(paths, filepath.Join(i.Path, e.Name()))
+		}
+	}
+	return paths
+}
+
 // optionFiles lists an option file and what it includes.
 type optionFiles struct {
 	paths  []string // files and directories, including missing ones
@@ -42,10 +71,8 @@ func (f *optionFiles) read(path string, depth int) {
 	text, _ := os.ReadFile(path) // mysqld reports an unreadable file
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
-		if dir, ok := strings.CutPrefix(line, "!includedir"); ok {
-			f.readDir(strings.TrimSpace(dir), depth+1)
-		} else if file, ok := strings.CutPrefix(line, "!include"); ok {
-			f.read(strings.TrimSpace(file), depth+1)
+		if include, ok := ParseInclude(line); ok {
+			f.include(include, depth+1)
 		} else if strings.HasPrefix(line, "password_") || strings.HasPrefix(line, "password-") {
 			option, _, _ := strings.Cut(line, "#")
 			f.masked = append(f.masked, "--"+strings.Join(strings.Fields(option), ""))
@@ -53,13 +80,12 @@ func (f *optionFiles) read(path string, depth int) {
 	}
 }
 
-func (f *optionFiles) readDir(dir string, depth int) {
-	f.paths = append(f.paths, dir)
-	entries, _ := os.ReadDir(dir) // mysqld reports an unreadable directory
-	for _, e := range entries {
-		if filepath.Ext(e.Name()) == ".cnf" {
-			f.read(filepath.Join(dir, e.Name()), depth)
-		}
+func (f *optionFiles) include(include Include, depth int) {
+	if include.IsDir {
+		f.paths = append(f.paths, include.Path)
+	}
+	for _, path := range include.Files() {
+		f.read(path, depth)
 	}
 }
 

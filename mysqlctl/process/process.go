@@ -175,8 +175,7 @@ func IsServer(pid int, dataDir string) bool {
 		return false
 	}
 	proc := fmt.Sprintf("/proc/%d/", pid)
-	names, _ := os.ReadFile(proc + "cmdline")
-	args := strings.Split(string(names), "\x00")
+	args, _ := CommandLine(pid)
 	exe, _ := os.Readlink(proc + "exe")
 	// If mysqld was started through a loader (ld.so --argv0 .../mysqld ...), the executable
 	// is the loader, and mysqld's name appears among the first arguments.
@@ -217,11 +216,11 @@ func ReadPIDFile(file string) int {
 // ID returns a string that identifies the process even across reboots, or "" once the process has exited.
 // It includes the start time, because a restarted container reuses the same pids.
 func (p *Process) ID() string {
-	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	boot, err := platform.BootID()
 	if !p.Alive() || err != nil {
 		return ""
 	}
-	return fmt.Sprintf("%d %s %.36s", p.PID, p.start, boot)
+	return fmt.Sprintf("%d %s %s", p.PID, p.start, boot)
 }
 
 // Find returns the pid of a live mysqld on a data directory, or 0. It tries the pid files first.

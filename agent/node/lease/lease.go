@@ -46,12 +46,6 @@ type leaseFile struct {
 // leaseFileSize is fixed, so that one write, padded with spaces, replaces the whole file.
 const leaseFileSize = 256
 
-// BootID returns the ID of the current boot of the host.
-func BootID() (string, error) {
-	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	return strings.TrimSpace(string(b)), err
-}
-
 // Open reads the lease that an earlier run of this agent held.
 func Open(dir string, id raftfsm.NodeID, boot string, clock Clock) (*Lease, error) {
 	l := &Lease{clock: clock, boot: boot, path: filepath.Join(dir, "lease-"+string(id)), renewed: make(chan struct{})}

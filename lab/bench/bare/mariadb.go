@@ -2,12 +2,8 @@ package bare
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
@@ -17,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"ha/internal/selfsigned"
 	"ha/lab/load"
 	"ha/mysqlctl/gtid"
 )
@@ -128,19 +125,9 @@ func (m mariaDB) rejoin(ctx context.Context, _ *Cluster, old, primary *Server) e
 
 // writeCertificate writes a key and its self-signed certificate, without which MariaDB 10.11 has no TLS.
 func writeCertificate(path string) error {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	text, err := selfsigned.ECDSA(&x509.Certificate{Subject: pkix.Name{CommonName: "bare"}, NotBefore: time.Now(), NotAfter: time.Now().AddDate(0, 1, 0)})
 	if err != nil {
 		return err
 	}
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: "bare"}, NotBefore: time.Now(), NotAfter: time.Now().AddDate(0, 1, 0)}
-	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		return err
-	}
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(path, slices.Concat(
-		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})), 0o600)
+	return os.WriteFile(path, text, 0o600)
 }
