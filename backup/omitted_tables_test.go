@@ -14,6 +14,7 @@ import (
 
 	"ha/api"
 	"ha/internal/coded"
+	"ha/internal/statefile"
 	"ha/mysqlctl/mysqltest"
 	"ha/xtra"
 )
@@ -61,7 +62,7 @@ func TestBackupWithoutRows(t *testing.T) {
 		if _, err := r.Run(ctx, func(Progress) {}); err != nil {
 			t.Fatal(err)
 		}
-		text, err := os.ReadFile(filepath.Join(c.DataDir, xtra.UnverifiedFile))
+		text, err := os.ReadFile(filepath.Join(c.DataDir, statefile.Unverified.Name))
 		if got := strings.Contains(string(text), "app.log"); got != want {
 			t.Errorf("a member's %v: to be compared %v: %q, %v", member, got, text, err)
 		}

@@ -446,7 +446,7 @@ func (r *Restore) mark(ctx context.Context, m *Restored) error {
 	if r.Member {
 		name, text = "ha.cluster", m.Cluster
 		if why := r.memberDoubt(m); why != "" {
-			if err := datadir.MarkUnverified(r.data(), why); err != nil {
+			if err := datadir.Distrust(r.data(), why); err != nil {
 				return err
 			}
 		}

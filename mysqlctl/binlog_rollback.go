@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 
 	"ha/internal/fsutil"
 	"ha/internal/statefile"
@@ -82,7 +81,7 @@ func (s *Files) markCrashed(unfinished gtid.Set) error {
 	why := "mysqld crashed just after it had logged " + unfinished.String() +
 		", and crash recovery does not restore changes to accounts, to MyISAM or Aria tables, or by XA"
 	s.log.Warn("this server's data must be compared with the primary's", "why", why)
-	marked, err := s.markUnverified(why)
+	marked, err := s.markUnverified(datadir.Other, why)
 	if marked {
 		err = statefile.Crashed.In(s.cfg.DataDir).Write(nil)
 	}
@@ -93,7 +92,7 @@ func (s *Files) markCrashed(unfinished gtid.Set) error {
 // they are verified, it forgets that crash.
 func (s *Binlogs) DoubtsRecovery() bool {
 	name := s.files.inDir(statefile.Crashed.Name)
-	if fsutil.MayExist(name) && !fsutil.MayExist(s.files.inDir(datadir.UnverifiedFile)) {
+	if fsutil.MayExist(name) && !s.files.isUnverified() {
 		_ = os.Remove(name)
 		return false
 	}
@@ -114,10 +113,10 @@ func (s *Files) TakeKilledCommits() (set gtid.Set) {
 func (s *Server) startRollingBack(ctx context.Context, plan *plannedRollback) error {
 	// mysqld rolls back first, then removes the later files, and then truncates. If it dies before the last step,
 	// the log may still list transactions that are rolled back, and none that would show the server as errant.
-	marked := false
+	marked := false // an earlier interruption is not made up for by this start
 	if plan.spansFiles {
 		var err error
-		if marked, err = s.Files.markUnverified("mysqld was interrupted while it truncated its binary log"); err != nil {
+		if marked, err = s.Files.markUnverified(datadir.Truncating, "mysqld was interrupted while it truncated its binary log"); err != nil {
 			return err
 		}
 	}
@@ -130,7 +129,7 @@ func (s *Server) startRollingBack(ctx context.Context, plan *plannedRollback) er
 		return err
 	}
 	if marked {
-		if err := os.Remove(filepath.Join(s.cfg.DataDir, datadir.UnverifiedFile)); err != nil {
+		if err := datadir.Withdraw(s.cfg.DataDir, datadir.Truncating); err != nil {
 			s.log.Warn("this server's data stay marked as unverified", "err", err)
 		}
 	}
@@ -148,13 +147,11 @@ func (s *Server) startRollingBack(ctx context.Context, plan *plannedRollback) er
 
 // markUnverified makes the agent compare this server's data with the primary's before it trusts them. marked
 // is false if the data were unverified already.
-func (s *Files) markUnverified(why string) (marked bool, err error) {
-	name := filepath.Join(s.cfg.DataDir, datadir.UnverifiedFile)
-	if _, err := os.Stat(name); err == nil {
+func (s *Files) markUnverified(kind datadir.Kind, why string) (marked bool, err error) {
+	already := s.isUnverified()
+	_, err = datadir.MarkUnverified(s.cfg.DataDir, kind, why)
+	if already { // the mark holds without the new reason, which a full disk may have refused
 		return false, nil
 	}
-	if err := datadir.MarkUnverified(s.cfg.DataDir, why); err != nil {
-		return false, err
-	}
-	return true, nil
+	return err == nil, err
 }

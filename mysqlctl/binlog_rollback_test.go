@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"ha/internal/polltest"
+	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
-	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -47,7 +47,7 @@ func loggedBeyond(t *testing.T, n *mysqltest.Node, keep gtid.Set, count uint64) 
 }
 
 func unverified(n *mysqltest.Node) bool {
-	_, err := os.Stat(filepath.Join(n.Config.DataDir, datadir.UnverifiedFile))
+	_, err := os.Stat(filepath.Join(n.Config.DataDir, statefile.Unverified.Name))
 	return err == nil
 }
 

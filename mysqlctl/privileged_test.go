@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ha/internal/polltest"
+	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/datadir"
@@ -44,9 +45,9 @@ func TestAccountsThatIgnoreReadOnly(t *testing.T) {
 	step("a busy applier passes them", testNoOpsUnderLoad)
 	step("a copy notices shifted offsets", testShiftedOffsets)
 	step("unverified data keep their mark", func(t *testing.T, _, r *mysqltest.Node) {
-		must(t, datadir.MarkUnverified(r.Config.DataDir, "mysqld crashed"))
+		must(t, datadir.Distrust(r.Config.DataDir, "mysqld crashed"))
 		must(t, r.Replica.RemoveNoOps(mysqltest.Ctx(t, enough), logOwn(t, r, "FLUSH PRIVILEGES")))
-		must(t, os.Remove(filepath.Join(r.Config.DataDir, datadir.UnverifiedFile)))
+		must(t, os.Remove(filepath.Join(r.Config.DataDir, statefile.Unverified.Name)))
 	})
 	step("a long statement passes them", testNoOpDuringDDL)
 	step("a removal survives a crash", testInterruptedRemoval)

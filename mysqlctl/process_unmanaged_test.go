@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"ha/internal/polltest"
-	"ha/mysqlctl/datadir"
+	"ha/internal/statefile"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -66,7 +66,7 @@ func TestUnmanagedServerIDIsNotKept(t *testing.T) {
 		if now := n.MustStatus().ServerUUID; now == gtid.ServerIDUUID(1) || (now == before) != (n == p) {
 			t.Errorf("primary=%v: the identity was %s, and is %s", n == p, before, now)
 		}
-		if _, err := os.Stat(filepath.Join(c.DataDir, datadir.UnverifiedFile)); (err == nil) == (n == p) {
+		if _, err := os.Stat(filepath.Join(c.DataDir, statefile.Unverified.Name)); (err == nil) == (n == p) {
 			t.Errorf("primary=%v: the mark for unverified data: %v", n == p, err)
 		}
 	}

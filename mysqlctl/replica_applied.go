@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 
 	"ha/internal/statefile"
 	"ha/mysqlctl/applied"
@@ -46,7 +45,7 @@ func (s *Replica) WatchApplied(ctx context.Context) error {
 		return err
 	}
 	if m, found := s.applied.Mismatch(); found && !s.monitor.files.isUnverified() {
-		return s.monitor.files.markMisapplied(m.Why)
+		return s.monitor.files.markMisapplied(datadir.Other, m.Why)
 	}
 	return s.applied.Save(ctx)
 }
@@ -64,7 +63,7 @@ func (s *Binlogs) WatchEncrypted(ctx context.Context, wanted func() bool) error 
 			current = *e.Begins
 		}
 		if e.Recomputed && current.UUID != s.conn.lastInfo().UUID {
-			return s.files.markMisapplied(applied.Recomputed(current.String()))
+			return s.files.markMisapplied(datadir.Other, applied.Recomputed(current.String()))
 		}
 		if (e.Idle || e.Format) && !wanted() {
 			return context.Canceled
@@ -136,18 +135,16 @@ func (s *Files) isUnverified() bool { return statefile.Unverified.In(s.cfg.DataD
 
 // markMisapplied marks the data as unverified. If they differ, the primary's are right, so the replica is then rebuilt as
 // after a crash, unless it was in doubt already. The mark is always written, because a running comparison is now outdated.
-func (s *Files) markMisapplied(why string) error {
+func (s *Files) markMisapplied(kind datadir.Kind, why string) error {
 	if s.cfg.InspectOnly {
 		return nil
 	}
-	reasons, marked := statefile.Unverified.In(s.cfg.DataDir).Mark()
-	const namedOfAKind = 3 // keeps the status readable
-	kind, _, _ := strings.Cut(why, ":")
-	if !strings.Contains(reasons, why) && strings.Count(reasons, kind) < namedOfAKind {
+	already := s.isUnverified()
+	added, err := datadir.MarkUnverified(s.cfg.DataDir, kind, why)
+	if added {
 		s.log.Warn("this server's data must be compared with the primary's", "why", why)
-		reasons = strings.TrimPrefix(reasons+"; "+why, "; ")
 	}
-	if err := datadir.MarkUnverified(s.cfg.DataDir, reasons); err != nil || marked {
+	if err != nil || already {
 		return err
 	}
 	return statefile.Crashed.In(s.cfg.DataDir).Write(nil)
@@ -179,7 +176,9 @@ func (s checkedServer) WithBinaryLogs(ctx context.Context, read func([]string) e
 
 func (s checkedServer) RelayLogs() ([]string, error) { return s.relay.list() }
 
-func (s checkedServer) Distrust(why string) error { return s.monitor.files.markMisapplied(why) }
+func (s checkedServer) Distrust(why string) error {
+	return s.monitor.files.markMisapplied(datadir.Other, why)
+}
 
 func (s checkedServer) LacksPrimaryKey(ctx context.Context, schema, table string) (lacks bool, err error) {
 	const ofTable = " WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ?"

@@ -13,23 +13,20 @@ import (
 	"strings"
 	"sync"
 
-	"ha/internal/statefile"
 	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/memtable"
 )
 
-// partlyApplied is part of the reason in [statefile.Unverified] after such a cut.
+// partlyApplied begins the reason for which the data are unverified after such a cut.
 const partlyApplied = "it may have applied only a part of a change to a nontransactional table"
 
 // PartlyApplied returns the reason for which the data in dir are unverified, if that is a partly applied change, or "".
 func PartlyApplied(dir string) string {
-	why, _ := statefile.Unverified.In(dir).Mark()
-	if !strings.Contains(why, partlyApplied) {
-		return ""
-	}
-	return why
+	mark, _ := datadir.ReadUnverified(dir)
+	return strings.Join(mark.Texts(datadir.PartlyApplied), "; ")
 }
 
 // cutoffWatch notices partly applied changes. An applier executes a transaction while it arrives, and the rows that it has
@@ -304,7 +301,7 @@ func (w *cutoffWatch) judge(ctx context.Context, executed gtid.Set) error {
 		case err != nil:
 		case len(tables) > 0:
 			why := fmt.Sprintf("%s: %s in %s", partlyApplied, strings.Join(tables, ", "), c.GTID)
-			err = errors.Join(w.files.markMisapplied(why), w.reload(inMemory))
+			err = errors.Join(w.files.markMisapplied(datadir.PartlyApplied, why), w.reload(inMemory))
 			if err != nil && w.files.isUnverified() { // a full disk must not keep the server from being sealed
 				undecided, err = append(undecided, c), nil
 			}

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"ha/internal/polltest"
+	"ha/internal/statefile"
 	"ha/mysqlctl"
-	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -55,7 +55,7 @@ func TestPartlyAppliedChange(t *testing.T) {
 		link, stalled, hangUp := stallingLink(t, p)
 		must(t, r.Replica.Follow(ctx, link, false))
 		r.MustStatus()
-		must(t, os.RemoveAll(filepath.Join(r.Config.DataDir, datadir.UnverifiedFile)))
+		must(t, os.RemoveAll(filepath.Join(r.Config.DataDir, statefile.Unverified.Name)))
 		if tt.lags {
 			r.Exec("STOP REPLICA SQL_THREAD")
 		}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -145,8 +144,7 @@ func (s *Replica) quiesce(ctx context.Context) (Status, error) {
 // replaces the error that shows this, so the data are marked as unverified. Other reasons for that mark do not matter
 // here, because a comparison follows in any case.
 func (s *Replica) checkRepeatable(ctx context.Context, strict bool) error {
-	const overtaken = "it may have applied a change without recording its GTID"
-	if why, _ := os.ReadFile(s.monitor.files.inDir(datadir.UnverifiedFile)); strings.Contains(string(why), overtaken) {
+	if mark, _ := datadir.ReadUnverified(s.cfg.DataDir); mark.Has(datadir.Unrecorded) {
 		return fmt.Errorf("a statement that has interrupted a nontransactional change %w", binlog.ErrNotRemovable)
 	}
 	a, err := s.conn.flavor().ApplierStatus(ctx, s.conn.read)
@@ -157,7 +155,7 @@ func (s *Replica) checkRepeatable(ctx context.Context, strict bool) error {
 	if err != nil || relay.NextIsRepeatable() {
 		return err
 	}
-	if err := datadir.MarkUnverified(s.cfg.DataDir, overtaken); err != nil {
+	if _, err := datadir.MarkUnverified(s.cfg.DataDir, datadir.Unrecorded, "it may have applied a change without recording its GTID"); err != nil {
 		return err
 	}
 	return fmt.Errorf("a statement that has interrupted a nontransactional change %w: %s", binlog.ErrNotRemovable, a.Error.Text)

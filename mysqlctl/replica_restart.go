@@ -16,6 +16,7 @@ import (
 	"ha/internal/statefile"
 	"ha/internal/wait"
 	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/option"
 )
@@ -96,7 +97,7 @@ func (s *Files) distrustUnsynced() error {
 	}
 	const why = "mysqld crashed, and may have lost its last changes to MyISAM or Aria tables"
 	s.log.Warn("this server's data must be compared with the primary's", "why", why, "err", err)
-	_, err = s.markUnverified(why)
+	_, err = s.markUnverified(datadir.Other, why)
 	return err
 }
 
@@ -128,7 +129,7 @@ func (s *Server) replicatedUnmanaged(positionFile string) bool {
 // so that no failover takes it for the acker that it was.
 func (s *Files) distrustUnmanaged() error {
 	s.log.Warn("this replica was started without ha and may have discarded its relay log: it gets a new server_id at its next start, and its data are compared")
-	_, err := s.markUnverified("it replicated without ha, and may have skipped transactions")
+	_, err := s.markUnverified(datadir.Other, "it replicated without ha, and may have skipped transactions")
 	if name := s.inDir(unmanagedFile); !fsutil.MayExist(name) {
 		err = errors.Join(err, statefile.Unmanaged.At(name).Write(nil))
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/statefile"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/mysqltest"
 )
@@ -75,12 +76,9 @@ func TestAppliedButUnloggedTransactionIsExecuted(t *testing.T) {
 func takeDoubt(t *testing.T, n *mysqltest.Node) string {
 	t.Helper()
 	n.MustStatus()
-	name := filepath.Join(n.Config.DataDir, datadir.UnverifiedFile)
-	why, err := os.ReadFile(name)
-	if err == nil {
-		must(t, os.Remove(name))
-	}
-	return string(why)
+	mark, _ := datadir.ReadUnverified(n.Config.DataDir)
+	must(t, datadir.Trust(n.Config.DataDir, mark))
+	return mark.String()
 }
 
 // No poll sees the operator at work, and a later transaction hides the gap in the replica's GTIDs.
@@ -133,7 +131,7 @@ func TestSkipByHandMarksTheData(t *testing.T) {
 	r.Exec("SET GLOBAL gtid_slave_pos = '" + p.Value("SELECT @@gtid_binlog_pos") + "'")
 	_, err := r.Replica.SealReplica(ctx)
 	must(t, err)
-	_, err = os.Stat(filepath.Join(r.Config.DataDir, datadir.UnverifiedFile))
+	_, err = os.Stat(filepath.Join(r.Config.DataDir, statefile.Unverified.Name))
 	must(t, err)
 }
 

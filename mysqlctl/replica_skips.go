@@ -26,8 +26,8 @@ import (
 // skipsFile is the file in the data directory that holds the recorded skipTraces.
 var skipsFile = statefile.Skips.Name
 
-// SkippedByHand begins the reason in [datadir.UnverifiedFile] after a skip. What was done follows.
-const SkippedByHand = "it may have skipped transactions, because someone has "
+// skippedByHand begins the reason for which the data are unverified after a skip. What was done follows.
+const skippedByHand = "it may have skipped transactions, because someone has "
 
 // skipTraces is what changes when a replica is made to skip transactions.
 type skipTraces struct {
@@ -47,13 +47,13 @@ type skipTraces struct {
 func (t skipTraces) since(earlier skipTraces) string {
 	switch {
 	case t.Rows != earlier.Rows && t.Definition == earlier.Definition:
-		return SkippedByHand + "set gtid_slave_pos"
+		return skippedByHand + "set gtid_slave_pos"
 	case t.Logged == earlier.Logged:
 		return ""
 	case strings.Contains(t.Logged, "SKIP_COUNTER"):
-		return SkippedByHand + "set sql_slave_skip_counter"
+		return skippedByHand + "set sql_slave_skip_counter"
 	}
-	return SkippedByHand + "started replication at a file position (MASTER_LOG_POS) instead of a GTID"
+	return skippedByHand + "started replication at a file position (MASTER_LOG_POS) instead of a GTID"
 }
 
 // skipWatch notices that a replica was made to skip transactions. It watches a server from the time at which ha
@@ -120,9 +120,7 @@ func (w *skipWatch) compare(fl flavor.Flavor, last skipTraces, primary bool) err
 	}
 	if why := now.since(last); why != "" && !primary {
 		w.files.log.Warn("this server's data must be compared with the primary's", "why", why)
-		// An existing mark is written again, because a comparison that is running does not cover this skip.
-		earlier, _ := statefile.Unverified.In(w.files.cfg.DataDir).Mark()
-		if err := datadir.MarkUnverified(w.files.cfg.DataDir, cmp.Or(earlier, why)); err != nil {
+		if _, err := datadir.MarkUnverified(w.files.cfg.DataDir, datadir.Skipped, why); err != nil {
 			return err
 		}
 	}
@@ -157,7 +155,7 @@ func (w *skipWatch) recorded(uuid string) (t skipTraces, ok bool) {
 	dir := w.files.cfg.DataDir
 	t, found, err := statefile.ReadJSON[skipTraces](statefile.Skips.In(dir))
 	if err != nil && !w.files.cfg.InspectOnly {
-		if datadir.MarkUnverified(dir, err.Error()) != nil {
+		if datadir.Distrust(dir, err.Error()) != nil {
 			return skipTraces{}, false
 		}
 		t = skipTraces{ServerUUID: uuid} // the comparison covers the past

@@ -15,6 +15,7 @@ import (
 
 	"ha/internal/fsutil"
 	"ha/internal/statefile"
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/memtable"
@@ -206,7 +207,7 @@ func (s *Files) markCut(tables []string, when string) error {
 	if len(tables) > named {
 		list += " or others"
 	}
-	err := s.markMisapplied(fmt.Sprintf("%s: %s, %s", partlyApplied, list, when))
+	err := s.markMisapplied(datadir.PartlyApplied, fmt.Sprintf("%s: %s, %s", partlyApplied, list, when))
 	if s.isUnverified() { // a full disk may have had no room for the reason
 		return nil
 	}

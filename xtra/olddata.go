@@ -16,7 +16,6 @@ import (
 	"ha/internal/fsutil"
 	"ha/internal/platform"
 	"ha/internal/statefile"
-	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/ownschema"
 )
 
@@ -25,10 +24,6 @@ const maxKept = 3
 
 // ErrKept means that the limit of kept data directories is reached. Only an operator may remove one.
 var ErrKept = errors.New("too many directories of old data are kept")
-
-// UnverifiedFile exists in a data directory whose rows may differ from the primary's even though the GTID
-// sets are equal. The file contains the reason.
-var UnverifiedFile = datadir.UnverifiedFile
 
 // Replaced describes a node's old data, which a clone has replaced.
 type Replaced struct {

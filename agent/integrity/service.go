@@ -43,7 +43,7 @@ func NewService(comparer *Comparer, admin *mysqlctl.Server, announce func(contex
 		State: svc.Cluster.Watch, Report: svc.LastReport, CompareTables: peers.tables, CompareRows: peers.rows,
 		Notify: svc.ReportNow,
 		Distrust: func(why string) error {
-			return datadir.MarkUnverified(svc.Config.MySQL.DataDir, why)
+			return datadir.Distrust(svc.Config.MySQL.DataDir, why)
 		}})
 	return svc
 }
@@ -58,7 +58,8 @@ func (svc *service) Run(ctx context.Context) error {
 }
 
 func (svc *service) Problems() (out []raftfsm.Problem) {
-	if why, marked := statefile.Unverified.In(svc.Config.MySQL.DataDir).Mark(); marked {
+	if mark, marked := datadir.ReadUnverified(svc.Config.MySQL.DataDir); marked {
+		why := mark.String()
 		if s := svc.Cluster.CachedState(); s.External != nil && s.WithReceiverAsPrimary().Primary == svc.ID {
 			why += "; to compare it with its source, " + accountHint
 		}

@@ -5,8 +5,6 @@ package integrity
 import (
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -15,9 +13,7 @@ import (
 	"ha/api"
 	"ha/config/host"
 	"ha/health/verify"
-	"ha/internal/statefile"
 	"ha/internal/wait"
-	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
 	"ha/raftfsm"
 	"ha/xtra"
@@ -77,25 +73,25 @@ func awaitRetry(ctx context.Context, pause time.Duration, sums func() int64) err
 // verifyOwn asks the primary to compare its data with this replica's, and returns the delay until the next attempt.
 // Only if the data are equal may the replica acknowledge commits and delete the data that a rebuild replaced.
 func (svc *service) verifyOwn(ctx context.Context) time.Duration {
-	path := filepath.Join(svc.Config.MySQL.DataDir, xtra.UnverifiedFile)
+	dir := svc.Config.MySQL.DataDir
 	state := svc.Cluster.CachedState()
 	s := state.WithReceiverAsPrimary()
-	r, doubted := svc.LastReport(), host.Unverified(svc.Config)
+	r := svc.LastReport()
+	mark, doubted := datadir.ReadUnverified(dir)
 	p, ok := s.Member(s.Primary)
+	replicates := r.Mysqld == raftfsm.MysqldRunning && r.Replica != nil && r.Replica.IORunning && r.Replica.SQLRunning
 	switch {
 	case state.Primary == svc.ID && state.Phase == raftfsm.PhaseSettled: // this node is the primary, so its data are correct by definition
 		if err := svc.purgeMismatched(ctx); err != nil {
 			svc.Log.Warn("this primary's binary logs differ from those of the former primary", "err", err)
 			return verifyEvery
 		}
-		_ = os.Remove(path)
+		_ = datadir.Trust(dir, mark) // the next round tries again
 		return verifyEvery
 	case s.Primary == svc.ID: // this node replicates from an external source, so there is no primary to compare with
-		if why, _ := statefile.Unverified.At(path).Mark(); strings.HasPrefix(why, mysqlctl.SkippedByHand) {
-			_ = os.Remove(path) // as after a filter, `ha cutover` compares the data with that source
-		}
+		_ = datadir.Withdraw(dir, datadir.Skipped) // as after a filter, `ha cutover` compares the data with that source
 		return verifyEvery
-	case !ok || r.Mysqld != raftfsm.MysqldRunning || r.Replica == nil || !r.Replica.IORunning || !r.Replica.SQLRunning:
+	case !ok || !replicates:
 		return verifyEvery
 	case !doubted && r.Replica.Lag > verifyEvery: // the comparison is not urgent, so let the replica catch up first
 		return verifyEvery
@@ -103,75 +99,76 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 	if !svc.compareReaders(ctx, &s, p) {
 		return retryAfterError
 	}
+	return svc.compareWith(ctx, p)
+}
+
+// compareWith has the primary p compare its data with this replica's, and records the result.
+func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again time.Duration) {
+	dir := svc.Config.MySQL.DataDir
+	mark, doubted := datadir.ReadUnverified(dir)
 	ask := api.AskVerify{Nodes: []string{string(svc.ID)}}
 	if !doubted {
 		ask.Share = backgroundShare
 	}
 	svc.Log.Info("comparing the data of this node with the primary's", "primary", p.Name)
-	began, marked := time.Now(), markedAt(path)
+	began := time.Now()
 	result, err := verify.Ask(ctx, svc.Streams, p.Address, ask, func(api.VerifyNote) {})
 	var purgeErr error
 	if equal := err == nil && len(result.Differences) == 0 && len(result.Open) == 0; equal {
 		purgeErr = svc.purgeMismatched(ctx)
 	}
-	reason, again := "", retryAfterError
-	switch {
-	case ctx.Err() != nil, !markedAt(path).Equal(marked): // the result does not cover a doubt that arose meanwhile
+	again = retryAfterError
+	switch now, _ := datadir.ReadUnverified(dir); {
+	case ctx.Err() != nil, !now.Written.Equal(mark.Written): // the result does not cover a doubt that arose meanwhile
 		return verifyEvery
 	case err != nil:
-		reason = "the comparison could not run yet: " + err.Error()
+		err = svc.noteOpen(doubted, "the comparison could not run yet: "+err.Error())
 	case len(result.Differences) > 0:
 		again = retryAfterDifference
-		d := result.Differences[0]
-		reason = strings.TrimSpace("first difference: "+d.Schema+", "+d.Object+" "+d.Range) + ": " + d.Text +
-			". Rebuild the node (ha rebuild --node " + svc.Config.Name + " --from best), or repair the data; it is compared again automatically"
+		err = svc.noteDifference(result.Differences[0])
 	case len(result.Open) > 0:
-		reason = "the comparison is incomplete: " + result.Open[0].Text
+		err = svc.noteOpen(doubted, "the comparison is incomplete: "+result.Open[0].Text)
 	case purgeErr != nil:
-		reason = "its rows are equal, but " + purgeErr.Error()
-	}
-	switch {
-	case reason == "":
-		svc.Log.Info("this node's data matches the primary's", "rows", result.Rows, "took", time.Since(began).Round(time.Millisecond))
-		if err = os.Remove(path); errors.Is(err, os.ErrNotExist) {
-			err = nil
-		}
-		if rebuild.AwaitsComparison(svc.Config.MySQL.DataDir) {
-			err = errors.Join(err, xtra.Place{DataDir: svc.Config.MySQL.DataDir}.SetCompared())
-		}
-	case doubted || len(result.Differences) > 0:
-		svc.Log.Warn("cannot verify this node's data against the primary", "why", reason)
-		if len(result.Differences) == 0 {
-			earlier, _ := statefile.Unverified.At(path).Mark()
-			reason = withPendingComparison(earlier, reason)
-		}
-		err = datadir.MarkUnverified(svc.Config.MySQL.DataDir, reason)
+		err = svc.noteOpen(doubted, "its rows are equal, but "+purgeErr.Error())
 	default:
-		svc.Log.Info("cannot verify the copy yet; keeping the old data", "why", reason)
+		svc.Log.Info("this node's data matches the primary's", "rows", result.Rows, "took", time.Since(began).Round(time.Millisecond))
+		err = datadir.Trust(dir, mark)
+		if rebuild.AwaitsComparison(dir) {
+			err = errors.Join(err, xtra.Place{DataDir: dir}.SetCompared())
+		}
 	}
 	if err != nil {
-		svc.Log.Warn("cannot record the result of the comparison", "path", path, "err", err)
+		svc.Log.Warn("cannot record the result of the comparison", "dir", dir, "err", err)
 	}
 	return again
 }
 
-// withPendingComparison adds to the reason for a doubt why no comparison has settled it, in place of an earlier such note.
-func withPendingComparison(doubt, why string) string {
-	const separator = "; still open: "
-	doubt, _, _ = strings.Cut(doubt, separator)
-	return doubt + separator + why
+func (svc *service) noteDifference(d api.Difference) error {
+	text := strings.TrimSpace("first difference: "+d.Schema+", "+d.Object+" "+d.Range) + ": " + d.Text +
+		". Rebuild the node (ha rebuild --node " + svc.Config.Name + " --from best), or repair the data; it is compared again automatically"
+	svc.Log.Warn("cannot verify this node's data against the primary", "why", text)
+	return datadir.NoteDifference(svc.Config.MySQL.DataDir, text)
+}
+
+func (svc *service) noteOpen(doubted bool, why string) error {
+	if !doubted {
+		svc.Log.Info("cannot verify the copy yet; keeping the old data", "why", why)
+		return nil
+	}
+	svc.Log.Warn("cannot verify this node's data against the primary", "why", why)
+	return datadir.NoteOpen(svc.Config.MySQL.DataDir, why)
 }
 
 // trustIfEqualToSource ends the doubt about the node that replicates from an external source, if a comparison that began
 // at the given time has found all its data equal to that source's.
 func (svc *service) trustIfEqualToSource(ctx context.Context, began time.Time, q api.AskVerify, result api.VerifyResult) {
-	path := statefile.Unverified.In(svc.Config.MySQL.DataDir).String()
-	if !equalToSource(svc.Config.Name, q, result) || !host.Unverified(svc.Config) {
+	mark, marked := datadir.ReadUnverified(svc.Config.MySQL.DataDir)
+	if !marked || !equalToSource(svc.Config.Name, q, result) {
 		return
 	}
 	err := svc.purgeMismatched(ctx)
-	if err == nil && markedAt(path).Before(began) {
-		err = os.Remove(path)
+	if err == nil && mark.Written.Before(began) {
+		err = datadir.Trust(svc.Config.MySQL.DataDir, mark)
 	}
 	if err != nil {
 		svc.Log.Warn("this node has its source's data, but stays unverified", "err", err)
@@ -183,13 +180,4 @@ func equalToSource(name string, q api.AskVerify, result api.VerifyResult) bool {
 	ofNode := func(d api.Difference) bool { return d.Node == name }
 	compared := q.Outside && len(q.Tables) == 0 && slices.Contains(result.Nodes, name)
 	return compared && !slices.ContainsFunc(result.Differences, ofNode) && !slices.ContainsFunc(result.Open, ofNode)
-}
-
-// markedAt returns when the file that marks the data as unverified was written, or the zero time if there is none.
-func markedAt(path string) time.Time {
-	info, err := os.Stat(path)
-	if err != nil {
-		return time.Time{}
-	}
-	return info.ModTime()
 }

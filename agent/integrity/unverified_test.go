@@ -35,13 +35,6 @@ func TestOperatorsComparisonEndsThePause(t *testing.T) {
 	})
 }
 
-func TestFailedComparisonKeepsTheReason(t *testing.T) {
-	once := withPendingComparison("a cut change", "the primary is away")
-	if got := withPendingComparison(once, "it lags"); got != "a cut change; still open: it lags" {
-		t.Error(got)
-	}
-}
-
 func TestEqualToSource(t *testing.T) {
 	whole, both := api.AskVerify{Outside: true}, []string{"n1", "n2"}
 	for name, c := range map[string]struct {

@@ -56,5 +56,5 @@ func (s uniqueServer) distrustCopy() (original string, err error) {
 	if _, named := host.ClusterOfData(dir); !named && len(host.UserSchemas(dir)) == 0 || host.Unverified(s.env.Config) {
 		return m.Name, nil
 	}
-	return m.Name, datadir.MarkUnverified(dir, "they are a copy of the disk of "+m.Name)
+	return m.Name, datadir.Distrust(dir, "they are a copy of the disk of "+m.Name)
 }

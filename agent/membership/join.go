@@ -297,5 +297,5 @@ func (svc *Service) markUnverified() error {
 	if _, named := host.ClusterOfData(dir); svc.Config.Witness || named || len(host.UserSchemas(dir)) == 0 || host.Unverified(svc.Config) {
 		return nil
 	}
-	return datadir.MarkUnverified(dir, "the data will be compared once this node has caught up with the primary")
+	return datadir.Distrust(dir, "the data will be compared once this node has caught up with the primary")
 }

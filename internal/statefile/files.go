@@ -181,7 +181,7 @@ var (
 		Holds:     "the progress of the Raft store, as in `runtime_dir`",
 		IfDamaged: otherCopy})
 	Unverified = declare(File{Name: "ha.unverified", Place: Server, Durable: true, Mode: 0o644,
-		Holds:     "why the data must be compared with the primary's",
+		Holds:     "why the data must be compared with the primary's, as JSON of format 2; format 1 is a sentence",
 		IfDamaged: stillMarked})
 	Crashed = declare(File{Name: "ha.crashed", Place: Server, Durable: true, Mode: 0o644,
 		Holds:     "marks that a crash or the applier is the reason for that",

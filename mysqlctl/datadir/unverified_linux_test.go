@@ -17,13 +17,13 @@ func TestMarkUnverifiedOnFullDisk(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = unix.Unmount(dir, 0) })
 	other := filepath.Join(dir, "other")
-	if err := errors.Join(os.Mkdir(other, 0o700), MarkUnverified(dir, "first")); err != nil {
+	if err := errors.Join(os.Mkdir(other, 0o700), Distrust(dir, "first")); err != nil {
 		t.Fatal(err)
 	}
-	for dir, want := range map[string]string{dir: "first", other: ""} {
-		full := MarkUnverified(dir, "second")
-		if got, err := os.ReadFile(filepath.Join(dir, UnverifiedFile)); err != nil || string(got) != want || !errors.Is(full, unix.ENOSPC) {
-			t.Errorf("the mark is %q, want %q: %v, %v", got, want, err, full)
+	for dir, want := range map[string]string{dir: "first", other: "the reason was not saved"} {
+		full := Distrust(dir, "second")
+		if got, _ := ReadUnverified(dir); got.String() != want || !errors.Is(full, unix.ENOSPC) {
+			t.Errorf("the mark is %q, want %q: %v", got, want, full)
 		}
 	}
 }

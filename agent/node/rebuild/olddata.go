@@ -3,8 +3,8 @@
 package rebuild
 
 import (
-	"ha/internal/statefile"
 	"ha/mysqlctl"
+	"ha/mysqlctl/datadir"
 	"ha/xtra"
 )
 
@@ -20,8 +20,8 @@ func reasonToKeep(p xtra.Place, old xtra.Replaced) string {
 
 // knownDifference describes a known or suspected difference between the old data and the rebuilt data, or returns "".
 func knownDifference(p xtra.Place, old xtra.Replaced) string {
-	if why, marked := statefile.Unverified.In(p.Old()).Mark(); marked {
-		return "the old data were never verified to match the primary (" + why + ")"
+	if mark, marked := datadir.ReadUnverified(p.Old()); marked {
+		return "the old data were never verified to match the primary (" + mark.String() + ")"
 	}
 	if old.Unlogged {
 		if only := p.OnlyOld(); len(only) > 0 {
