@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"sync/atomic"
+	"time"
 
 	"ha/agent/node/mysqld"
 	"ha/agent/node/supervisor"
@@ -99,6 +100,31 @@ func (e *Env) Fitness(use raftfsm.Use) raftfsm.Refusal {
 	s := e.Cluster.CachedState() // read the state first, so that the GTID set it records for this node is not newer than the report
 	r := e.LastReport()
 	return raftfsm.OwnFitness(&s, &r, use)
+}
+
+// catchUpTimeout limits how long [Env.CurrentState] waits for this node's copy.
+const catchUpTimeout = 5 * time.Second
+
+// CurrentState returns this node's copy of the state, with its passwords, once that has the coordinator's last decision
+// on roles and members. A request that changes a server because of its role reads this instead of the cached state.
+func (e *Env) CurrentState(ctx context.Context) (raftfsm.State, error) {
+	latest, err := e.Cluster.LatestState(ctx)
+	if err != nil {
+		return raftfsm.State{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	for {
+		own, changed := e.Cluster.Watch()
+		if own.AuthIndex >= latest.AuthIndex {
+			return own, nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return raftfsm.State{}, coded.Busy("this node has not received the cluster's latest state").WithHint("try again")
+		}
+	}
 }
 
 // InMaintenance reports whether an operator is working on this node, so that its mysqld must be left alone. Once

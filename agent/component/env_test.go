@@ -1,8 +1,12 @@
 package component
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"ha/internal/coded"
 	"ha/raftfsm"
 )
 
@@ -39,4 +43,37 @@ func TestInMaintenance(t *testing.T) {
 			t.Errorf("%s: InMaintenance is %t", step.name, got)
 		}
 	}
+}
+
+// laggingCluster is a Cluster whose own copy becomes the latest state when arrived is closed.
+type laggingCluster struct {
+	Cluster
+	arrived chan struct{}
+}
+
+func (c laggingCluster) LatestState(context.Context) (raftfsm.State, error) {
+	return raftfsm.State{AuthIndex: 8, Primary: "b"}, nil
+}
+
+func (c laggingCluster) Watch() (raftfsm.State, <-chan struct{}) {
+	select {
+	case <-c.arrived:
+		return raftfsm.State{AuthIndex: 8, Primary: "b", AgentPassword: "p"}, nil
+	default:
+		return raftfsm.State{AuthIndex: 7, Primary: "a", AgentPassword: "p"}, c.arrived
+	}
+}
+
+func TestCurrentStateWaitsForTheOwnCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := laggingCluster{arrived: make(chan struct{})}
+		env := &Env{Cluster: cluster}
+		if s, err := env.CurrentState(t.Context()); coded.ExitCode(err) != coded.ExitBusy {
+			t.Errorf("a copy that stays behind: primary %q, %v", s.Primary, err)
+		}
+		time.AfterFunc(time.Second, func() { close(cluster.arrived) })
+		if s, err := env.CurrentState(t.Context()); err != nil || s.Primary != "b" || s.AgentPassword != "p" {
+			t.Errorf("a copy that catches up: primary %q, %v", s.Primary, err)
+		}
+	})
 }

@@ -152,9 +152,11 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 		defer cancel()
 		return svc.handBack(ctx, ask)
 	}
-	s := svc.Cluster.CachedState()
+	s, err := svc.CurrentState(ctx)
 	o := s.External
 	switch {
+	case err != nil:
+		return api.Cutover{}, err
 	case o == nil:
 		return api.Cutover{}, coded.Refused(coded.CodeNoReplica, "this cluster does not replicate from an external source").
 			WithHint("`ha status` shows the cluster's state")
@@ -170,7 +172,6 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	if !ask.Off {
 		connect, cancel := context.WithTimeout(ctx, checkTimeout)
 		defer cancel()
-		var err error
 		if f, err = verify.ConnectExternal(connect, o, ask.User, ask.Password); err != nil {
 			return done, coded.Refused(coded.CodeNotReady, "%w", err).
 				WithHint("use --user to name an account that may make the source read-only; if the source is permanently down: ha cutover --source-is-off")
@@ -256,8 +257,10 @@ func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.ExternalSour
 	if _, err := svc.quickChecks(ctx, o, f, ask); err != nil {
 		return err
 	}
-	s := svc.Cluster.CachedState()
+	s, err := svc.CurrentState(ctx)
 	switch {
+	case err != nil:
+		return err
 	case !svc.clientWaiting():
 		return coded.Timeout("the cutover was canceled because the `ha cutover` command is no longer connected").WithHint("nothing has changed: run it again")
 	case s.External == nil || *s.External != *o:

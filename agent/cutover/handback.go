@@ -21,7 +21,10 @@ const catchUpTimeout = time.Hour
 // handBack returns the writes to the former external source. That server first catches up as a replica. Then
 // the cluster becomes read-only, and the server is made writable once it has applied the last transaction.
 func (svc *Service) handBack(ctx context.Context, ask api.AskCutover) (api.Cutover, error) {
-	s := svc.Cluster.CachedState()
+	s, err := svc.CurrentState(ctx)
+	if err != nil {
+		return api.Cutover{}, err
+	}
 	o := s.FormerExternal
 	if s.External != nil { // an earlier attempt made the cluster read-only, but not the source writable
 		o = s.External

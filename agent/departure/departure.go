@@ -54,7 +54,10 @@ func (svc *service) prepare(ctx context.Context, ask api.AskDeparture) (d api.De
 	if err != nil {
 		return d, err
 	}
-	s := svc.Cluster.CachedState()
+	s, err := svc.CurrentState(ctx)
+	if err != nil {
+		return d, err
+	}
 	self, _ := s.Member(svc.ID)
 	if err := svc.checkNextStart(ctx, self.Address); err != nil {
 		return d, err
@@ -143,7 +146,10 @@ func (svc *service) prepareReplica(ctx context.Context, server *mysqlctl.Server,
 func (svc *service) createAccount(ctx context.Context, node raftfsm.NodeID) (done struct{}, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	s := svc.Cluster.CachedState()
+	s, err := svc.CurrentState(ctx)
+	if err != nil {
+		return done, err
+	}
 	m, member := s.Member(node)
 	if !member || s.Primary != svc.ID {
 		return done, coded.Busy("%s is not the primary of node %s", svc.Config.Name, node)
