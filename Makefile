@@ -88,6 +88,16 @@ bench: ## run the benchmark NAME=; without a name, list them
 race: deps ## run the tests that need no server with the race detector
 	@scripts/test.sh -tier release -race
 
+cover: ## write the coverage of the tests that need no server to artifacts/coverage.html; option: PACKAGES
+	@mkdir -p artifacts
+	go test -short -coverprofile artifacts/coverage.out $(or $(PACKAGES),$$(go list ./... | grep -v '^ha/lab'))
+	@go tool cover -html artifacts/coverage.out -o artifacts/coverage.html
+	@go tool cover -func artifacts/coverage.out | tail -n 1
+
+VULNDB ?= https://vuln.go.dev
+vulncheck: ## look for known vulnerabilities that the binary can reach; option: VULNDB
+	CGO_ENABLED=0 go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -db '$(VULNDB)' .
+
 SEED ?= 1
 RUNS ?= 10000
 sim: ## simulate RUNS=10000 random histories, starting at SEED=1

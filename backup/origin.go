@@ -107,7 +107,7 @@ func (r *Restore) checkOriginal(ctx context.Context) error {
 	if r.checked {
 		return nil
 	}
-	clusters := plan.Successors(&r.catalog.Contents, r.chosen.Cluster)
+	clusters := plan.Related(&r.catalog.Contents, r.chosen.Cluster)
 	alive := r.answering(ctx, clusters)
 	if r.Replace == nil {
 		r.checked, r.beside = true, alive != ""

@@ -28,8 +28,10 @@ var ErrLogLocation = errors.New("cannot be used")
 type logLocation struct {
 	Base  string `json:"base"`
 	Index string `json:"index"`
-	Take  string `json:"take,omitempty"` // what the next start does with a log already at this path: takesLog or beginsLog; empty afterwards
-	bad   error  // the configured name is invalid
+	// Take is set only until the next start. It tells that start whether to continue a log that it finds at this path
+	// (takesLog) or to begin a new one (beginsLog).
+	Take string `json:"take,omitempty"`
+	bad  error  // the configured name is invalid
 }
 
 // outside reports whether the log is outside the data directory.

@@ -21,7 +21,8 @@ import (
 // A replica acknowledges a transaction only as it receives it. If its connection breaks at that moment, or it did
 // not acknowledge then, the commit goes on waiting although the replica has it. A later commit would release it.
 // But MariaDB writes at most two groups of commits to its binary log while the first one waits, so there may never
-// be a later commit. The agent then passes on what the replica reported to the server when it connected again.
+// be a later commit. The agent then acknowledges the commit itself, if the position with which that replica has
+// reconnected includes it.
 
 const (
 	// lostAckAfter is how long a commit waits before the agent checks for a lost acknowledgement.

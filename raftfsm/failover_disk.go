@@ -39,9 +39,10 @@ func (d failoverPlanner) diskFailure(p *NodeView) reason {
 	if !found || !restartHelps && !d.closable() {
 		return reason{}
 	}
-	patience, waited := d.hungAfter(d.s.Primary), p.Report.WaitingFor
-	lasts := problem.For >= patience
-	stopsCommits := refusesWrites(problem) && waited >= patience/refusedWriteSooner
+	limit := d.hungAfter(d.s.Primary)
+	waited := p.Report.WaitingFor
+	lasts := problem.For >= limit
+	stopsCommits := refusesWrites(problem) && waited >= limit/refusedWriteSooner
 	isProven := lasts || stopsCommits && d.probedWithin(d.s.Primary, p.ReportAge+waited)
 	if !isProven {
 		return reason{}

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Decoded returns the event with the fields that its level did not store.
+// Decoded fills in the typed fields of an event from its text, because earlier releases stored only that.
 func (e Event) Decoded() Event {
 	head, because, _ := strings.Cut(e.Text, ": ")
 	switch {
@@ -56,7 +56,7 @@ func decodeAcks(text string) *AckSet {
 	return &AckSet{K: k, Names: strings.Split(names, ", ")}
 }
 
-// Decoded returns the record with the fields that its level did not store.
+// Decoded fills in the typed fields of a record from its text, because earlier releases stored only that.
 func (r EpochRecord) Decoded() EpochRecord {
 	if r.Cause == "" {
 		r.Cause, r.Target = DecodeCause("", r.Why), decodeTarget(r.Why)

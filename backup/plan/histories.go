@@ -270,9 +270,9 @@ func choices(branches []*branch) string {
 	return text.String()
 }
 
-// Successors returns a cluster's ID, with the clusters that it has replaced and those that have replaced it.
-// A new replacement replaces them all.
-func Successors(c *Contents, cluster string) []string {
+// Related returns the IDs of a cluster, of those that it has replaced, and of those that have replaced it. If B has
+// replaced A, and A's backup is restored once more, the new cluster replaces both A and B.
+func Related(c *Contents, cluster string) []string {
 	out := []string{cluster}
 	for _, b := range newTree(c).branches {
 		if b.Owns(cluster) {

@@ -91,7 +91,7 @@ func (h *history) refuse(on Server, all []*history) {
 	}
 }
 
-// usable reports whether every refusal that concerns a server has been followed by an acceptance.
+// usable reports whether a password may be tried on a server. After a refusal, it must first have been accepted again.
 func (h *history) usable(on Server) bool {
 	here := h.at(on)
 	switch {

@@ -73,7 +73,7 @@ func (s *Session) recordSettings(e *sqlscan.Effects, r *protocol.Reply, reported
 	}
 }
 
-// sideEffects pairs variables with another that they set without a report.
+// sideEffects lists pairs of variables. Setting the first also changes the second, but the server reports only the first.
 var sideEffects = [][2]string{
 	{"character_set_database", "collation_database"}, {"character_set_server", "collation_server"}, {"max_join_size", "sql_big_selects"},
 }

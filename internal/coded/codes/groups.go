@@ -196,7 +196,7 @@ var Groups = []Group{
 			"Start any member that is down. The cluster's own archive goes on after a minute, with a new backup. " +
 				"Give `[archive]` in ha.toml another directory, restart the agent and take a backup. Keep the old archive: earlier backups still need it."},
 		{"HA-ARCHIVE-DIVERGED", Explains, "The archive has transactions that the cluster lost without noticing, as when all hosts go back to a snapshot.",
-			"Wait: archiving goes on in a new history once all agents run release 0.4.0 or later. Take a backup then. " +
+			"Wait: archiving goes on in a new history once all agents are upgraded. Take a backup then. " +
 				"`ha restore --history` gets the lost transactions until they expire."},
 		{"HA-ARCHIVE-FAILED", Explains, "The archive cannot be written or read.",
 			"Check the directory named in the message for free space, ownership and corruption. The agent keeps trying."},
@@ -276,7 +276,7 @@ var Groups = []Group{
 			"Install the server that the other nodes run, or name it in `mysql.mysqld` and restart the agent."},
 		{"HA-MYSQL-ONLY", Explains,
 			"MariaDB does not support `acks` above 1 or `compress_log`. " +
-				"It supports `acks_by` other than `mysqld`, and `acknowledge` on a witness, only when all agents run release 0.4.0 or later.",
+				"During an upgrade, it may not yet support `acks_by` other than `mysqld`, or `acknowledge` on a witness.",
 			"Change the setting, or upgrade the agents, as the message says."},
 		{"HA-NAME-TAKEN", Explains, "A running node already has this name.", "Choose another `name`."},
 		{"HA-SAME-ID", Explains,
@@ -383,7 +383,7 @@ var Groups = []Group{
 			"Commits are delayed, because a replica's mysqld syncs several times before it acknowledges a transaction. " +
 				"`ha status` says so when commits have waited for acknowledgements at least half of the time for 30 s, " +
 				"and `ha doctor` also when this host's fsync is slow. This is advice: it changes no exit code and sends no notification.",
-			"For faster commits: `ha config set acks_by=agent`. With MariaDB, first upgrade all agents to release 0.4.0. " +
+			"For faster commits: `ha config set acks_by=agent`. " +
 				"Agents never acknowledge an encrypted binary log: use faster disks or, with MySQL, `compress_log`."},
 		{"HA-CONNECTIONS", StopsHost,
 			"The primary or a possible successor refuses clients because it has reached `max_connections`, " +
@@ -475,10 +475,10 @@ var Groups = []Group{
 			"Load a keyring in mysqld's configuration, and copy or migrate the donor's keys into it. See docs/guides/security.md#encryption-at-rest."},
 		{"HA-CLEAR-COPY", Explains,
 			"The binary log is encrypted, but `ha` stores unencrypted copies of it: " +
-				"in the archive, or in an agent's log that predates the encryption or release 0.4.0.",
+				"in the archive, or in an agent's log that predates the encryption.",
 			"Put the listed locations on encrypted storage, or stop using them: " +
 				"set `backup.recipients`, which leaves only a spool in `data_dir`, or remove `[archive]`; " +
-				"and upgrade agents older than 0.4.0. See docs/guides/security.md#encryption-at-rest."},
+				"and upgrade all agents. See docs/guides/security.md#encryption-at-rest."},
 		{"HA-TABLESPACE", Explains,
 			"mysqld has started without some tablespaces: their files are missing or damaged, or the keyring lacks their key. " +
 				"Those tables cannot be read there, and a copy or backup of this server lacks them.",
