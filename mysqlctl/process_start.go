@@ -132,6 +132,7 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 		err = s.checkStoppedReplica(userOpts)
 	}
 	if err == nil {
+		s.Files.checkStoppedPrimary(ctx)
 		w = s.Files.withIdentity(w)
 		err = s.Files.commitSettings(w)
 	}

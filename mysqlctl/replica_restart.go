@@ -77,6 +77,18 @@ func (s *Server) distrustInterrupted(ctx context.Context, fl flavor.Flavor) erro
 // power loss can undo that even after the commit. A difference is left to an operator: if the primary has lost power
 // too, the replica's rows may be the right ones.
 func (s *Files) distrustUnsynced() error {
+	changed, err := s.changedUnsynced()
+	if !changed && err == nil {
+		return nil
+	}
+	const why = "mysqld crashed, and may have lost its last changes to MyISAM or Aria tables"
+	s.log.Warn("this server's data must be compared with the primary's", "why", why, "err", err)
+	_, err = s.markUnverified(datadir.Other, why)
+	return err
+}
+
+// changedUnsynced reports whether a stopped server has changed MyISAM or Aria rows shortly before a crash.
+func (s *Files) changedUnsynced() (bool, error) {
 	paths, _ := filepath.Glob(filepath.Join(fsutil.GlobQuoted(s.cfg.DataDir), "*", "*.M[AY]D"))
 	tables, undecoded := map[[2]string]bool{}, false
 	for _, path := range paths {
@@ -86,19 +98,12 @@ func (s *Files) distrustUnsynced() error {
 		}
 	}
 	if len(tables) == 0 {
-		return nil
+		return false, nil
 	}
 	files, _ := s.binlogFiles() // a copy has none
-	changed, err := binlog.ChangedBeforeCrash(files, func(schema, table string) bool {
+	return binlog.ChangedBeforeCrash(files, func(schema, table string) bool {
 		return tables[[2]string{schema, table}] || undecoded && strings.ContainsFunc(schema+table, func(r rune) bool { return r > '~' })
 	})
-	if !changed && err == nil {
-		return nil
-	}
-	const why = "mysqld crashed, and may have lost its last changes to MyISAM or Aria tables"
-	s.log.Warn("this server's data must be compared with the primary's", "why", why, "err", err)
-	_, err = s.markUnverified(datadir.Other, why)
-	return err
 }
 
 // replicatedUnmanaged reports whether a stopped server has replicated since ha last ran it. The relay log in its saved

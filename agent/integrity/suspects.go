@@ -211,6 +211,20 @@ func (w *Watcher) suspectAfterDump(ctx context.Context, s *raftfsm.State) {
 	w.suspectAll(s, "a dump was loaded on "+s.Name(w.cfg.Self))
 }
 
+// compareAfterCrash has the replicas compared if this server has kept its role after a crash that may have lost a change.
+// It waits until the role is certain, because suspects would keep a failover from choosing a replica.
+func (w *Watcher) compareAfterCrash(s *raftfsm.State, r *raftfsm.Report) {
+	isPrimary := s.Primary == w.cfg.Self
+	if s.Phase != raftfsm.PhaseSettled || isPrimary && r.ReadOnly {
+		return
+	}
+	lost := w.cfg.Server.TakeCrashDoubt()
+	if lost != "" && isPrimary { // a replica is marked as unverified instead
+		w.suspectAll(s, s.Name(w.cfg.Self)+" has crashed and may have lost "+lost)
+		w.cfg.Notify()
+	}
+}
+
 // suspectAll marks the other members as possibly different until their rows are compared with this primary's.
 func (w *Watcher) suspectAll(s *raftfsm.State, why string) {
 	var all []suspect

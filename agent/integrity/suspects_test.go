@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"ha/internal/statefile"
 	"ha/raftfsm"
 )
 
@@ -85,5 +86,37 @@ func TestEqualTableNamesDoNotHideADump(t *testing.T) {
 	w.compareAll(t.Context(), &s)
 	if gaps := w.Integrity().Gaps; len(gaps) != 1 || gaps[0].Kind != raftfsm.GapDump {
 		t.Errorf("gaps: %+v", gaps)
+	}
+}
+
+type crashedServer struct {
+	Server
+	doubt string
+}
+
+func (s *crashedServer) TakeCrashDoubt() string {
+	doubt := s.doubt
+	s.doubt = ""
+	return doubt
+}
+
+func TestReplicasAreComparedIfCrashedPrimaryKeepsItsRole(t *testing.T) {
+	for successor, wantSuspects := range map[raftfsm.NodeID]int{"a": 1, "b": 0} {
+		w := New(Config{Self: "a", File: statefile.Integrity.In(t.TempDir()).String(), Log: slog.New(slog.DiscardHandler), Notify: func() {},
+			Server: &crashedServer{doubt: "the change 0-1-7"}})
+		s := &raftfsm.State{Primary: "a", Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}}}
+		for _, phase := range []raftfsm.Phase{raftfsm.PhaseSettled, raftfsm.PhaseRevoke} { // the first state is outdated
+			s.Phase = phase
+			w.compareAfterCrash(s, &raftfsm.Report{ReadOnly: true})
+			if gaps := w.Integrity().Gaps; len(gaps) > 0 {
+				t.Fatalf("before the failover has ended: %+v", gaps)
+			}
+		}
+		s.Primary = successor
+		s.Phase = raftfsm.PhaseSettled
+		w.compareAfterCrash(s, &raftfsm.Report{ReadOnly: successor != "a"})
+		if gaps := w.Integrity().Gaps; len(gaps) != wantSuspects {
+			t.Errorf("with the primary %s: %+v", successor, gaps)
+		}
 	}
 }

@@ -34,6 +34,7 @@ type Server interface {
 	Rewrites() uint64
 	LastRewrite() int64
 	DoubtsRecovery() bool
+	TakeCrashDoubt() string
 	UnloggedSessions(ctx context.Context) ([]string, error)
 	DumpLoads(ctx context.Context) (int64, error)
 }

@@ -128,6 +128,29 @@ func ReadRollback(ctx context.Context, files []string, keep gtid.Set, inMemory f
 	return all, nil
 }
 
+// UnfinishedAtCrash returns [Rollback.Unfinished] for a stopped server that keeps all its transactions. After a clean
+// shutdown, it reads only the beginning of the last file.
+func UnfinishedAtCrash(ctx context.Context, files []string, inMemory func(schema, table string) bool) (gtid.Set, error) {
+	if len(files) == 0 {
+		return gtid.Set{}, nil
+	}
+	last := files[len(files)-1]
+	errFirst := errors.New("the first transaction")
+	r, err := walkLog(last, func(*binlogReader, transaction) error { return errFirst })
+	if err != nil && !errors.Is(err, errFirst) {
+		return gtid.Set{}, err
+	}
+	if !r.inUse {
+		return gtid.Set{}, nil
+	}
+	all, _, err := ReadEnd(last)
+	if err != nil {
+		return gtid.Set{}, err
+	}
+	b, err := ReadRollback(ctx, files, all, inMemory)
+	return b.Unfinished, err
+}
+
 var errCommittedEarlier = errors.New("some of the transactions to be removed are in earlier logs, so they are committed")
 
 // prepend adds the file before those that were added so far. crashed is true if the server that wrote
