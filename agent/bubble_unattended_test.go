@@ -168,12 +168,33 @@ func TestBubbleAgentsReturnAfterTheLastResort(t *testing.T) {
 	}
 }
 
-// Whatever the order in which the agents return and crash again, no row is lost while the primary's mysqld can be asked.
+// obstacles keep the returning agents from learning at once what the primary has done.
+var obstacles = []randomStep{
+	{"no obstacle", 2, nil, func(*history, *bubbleHost) {}},
+	{"it has no free connection", 1, nil, setting(func(s *nodetest.State) { s.Full = true })},
+	{"it greets late", 1, nil, setting(func(s *nodetest.State) { s.GreetsAfter = 3 * time.Second })},
+	{"its semi-sync has only timed out", 1, nil, setting(func(s *nodetest.State) { s.TimedOut = true })},
+	{"it has locked the replicas out", 1, nil, setting(func(s *nodetest.State) { s.Denies = true })},
+	{"it does not answer its own agent", 1, nil, func(h *history, primary *bubbleHost) {
+		primary.db.Set(func(s *nodetest.State) { s.Frozen = true })
+		h.boot(primary)
+		h.pass(10 * time.Second)
+	}},
+}
+
+func removeObstacles(s *nodetest.State) {
+	s.Full = false
+	s.GreetsAfter = 0
+	s.TimedOut = false
+	s.Denies = false
+}
+
+// Whatever the order in which the agents return and crash again, no row is lost while the primary's mysqld runs.
 // Once the cluster has recorded what it found, that mysqld may die too.
 //
 //ha:run none=test idle
 func TestBubbleLastResortInRandomOrders(t *testing.T) {
-	for seed := range 30 {
+	for seed := range 40 {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			inHistory(t, seed, clusterShapes[seed%len(clusterShapes)], func(h *history) {
@@ -188,8 +209,8 @@ func TestBubbleLastResortInRandomOrders(t *testing.T) {
 						host.db.Set(func(s *nodetest.State) { s.Receiving = false })
 					}
 				}
-				primary.db.Set(func(s *nodetest.State) { s.Full = h.random.IntN(4) == 0 })
-				defer primary.db.Set(func(s *nodetest.State) { s.Full = false })
+				h.take(h.choose(obstacles), primary)
+				defer primary.db.Set(removeObstacles)
 				returning := pick(h, h.members, h.membersExcept(primary))
 				for range 10 {
 					h.bootOrKill(pick(h, returning...), primary)
@@ -241,6 +262,30 @@ func (h *history) lastResortOn(primary *bubbleHost) {
 	if len(h.acked(released)) == 0 {
 		h.t.Fatal("commits still wait")
 	}
+}
+
+// An operator who knows that no one has taken the last resort need not wait for the primary's agent.
+func TestBubbleAllowDataLossCoversAPrimaryThatCannotBeAsked(t *testing.T) {
+	inHistory(t, 1, clusterShapes[0], func(h *history) {
+		primary, _ := h.calm()
+		primary.db.Set(func(s *nodetest.State) { s.Full = true })
+		defer primary.db.Set(removeObstacles)
+		h.killAgent(primary)
+		h.pass(20 * time.Second)
+		if st := h.status(); !strings.Contains(fmt.Sprint(st.Issues), "start the agent on "+primary.name) {
+			h.t.Fatalf("%s: %+v", st.Health, st.Issues)
+		}
+		if !h.ask(func(ctx context.Context, c *bubbleHost) error {
+			_, err := c.conn.Coordinator.Failover(ctx, api.Ask{AllowLoss: true})
+			return err
+		}) {
+			h.t.Fatal("the failover is refused")
+		}
+		h.within(30*time.Second, "a replica takes over", func() (bool, string) {
+			_, s := h.coordinator()
+			return s.Primary != primary.env.ID && s.Phase == raftfsm.PhaseSettled, fmt.Sprint(h.status().Issues)
+		})
+	})
 }
 
 func TestBubbleAllowDataLossCoversALostLog(t *testing.T) {

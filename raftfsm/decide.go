@@ -82,7 +82,7 @@ func GrantFor(s *State, node NodeID) Grant {
 func (d *decider) superviseSettled() {
 	p := d.v.Node(d.s.Primary)
 	if d.foundAsync(p) { // before any failover, which would otherwise rely on the ackers
-		d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, Why: "mysqld has accepted writes without waiting for acknowledgements"})
+		d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, Why: "mysqld may have accepted writes without waiting for acknowledgements"})
 		return
 	}
 	if r := d.s.Request; r != nil && r.Kind == RequestFailover {

@@ -42,7 +42,7 @@ func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
 		return Impasse{}, false
 	}
 	var out Impasse
-	successor := d.failover.lossySuccessor(d.failover.withDamaged(f), wanted)
+	successor := d.failover.lossySuccessor(d.failover.withRefusing(f), wanted)
 	if successor != nil {
 		out.Successor = successor.m.ID
 	}
@@ -59,7 +59,7 @@ func FindImpasse(s *State, v *View, wanted NodeID) (Impasse, bool) {
 			out.Why += ": " + strings.Join(failures, "; ")
 		}
 		out.Advice = "bring back " + d.failover.neededToClose(ids(f))
-		if foundAlone {
+		if foundAlone || slices.ContainsFunc(memberIDs(s.LogMembers()), d.failover.cannotAskPrimary) {
 			out.Advice = "start the agent on " + s.Name(s.Primary) + ", and force no failover while its mysqld runs"
 		}
 		return out, true
@@ -157,10 +157,12 @@ func (d failoverPlanner) expectedSeals() (f []sealed, failures []string, pending
 	return f, failures, pending
 }
 
-// withDamaged adds the members that are sealed only if data loss is accepted.
-func (d failoverPlanner) withDamaged(f []sealed) []sealed {
+// withRefusing adds the members that are sealed only if data loss is accepted.
+func (d failoverPlanner) withRefusing(f []sealed) []sealed {
 	for _, m := range d.s.DataMembers() {
-		if n := d.v.Node(m.ID); d.running(n) && d.sealsDamaged(m.ID) && !slices.Contains(ids(f), m.ID) {
+		n := d.v.Node(m.ID)
+		refuses := d.sealsDamaged(m.ID) || d.cannotAskPrimary(m.ID)
+		if d.running(n) && refuses && !slices.Contains(ids(f), m.ID) {
 			f = append(slices.Clip(f), sealed{m: m, a: reportedSeal(n.Report)})
 		}
 	}

@@ -3,7 +3,12 @@
 
 package raftfsm
 
-import "ha/mysqlctl/gtid"
+import (
+	"slices"
+
+	"ha/internal/coded"
+	"ha/mysqlctl/gtid"
+)
 
 // levelUnacked is the first feature level at which the state can record that the primary has committed alone.
 const levelUnacked = 5
@@ -20,7 +25,22 @@ type SourceState struct {
 func (d failoverPlanner) asksPrimary(acker NodeID) bool {
 	p, r := d.v.Node(d.s.Primary), d.v.Node(acker).Report
 	unattended := p.Report == nil || p.Age > d.s.Policy.Lease
-	return d.s.K > 0 && unattended && !d.lossAllowed() && r != nil && r.Level >= levelSealOptions
+	canAsk := r != nil && r.Level >= levelSealOptions
+	return d.s.K > 0 && unattended && canAsk && !d.lossAllowed() && !d.primaryWasAsked()
+}
+
+// primaryWasAsked reports whether an acker has looked at the primary's mysqld. Those that cannot need no longer try.
+func (d failoverPlanner) primaryWasAsked() bool {
+	return slices.ContainsFunc(d.s.Ackers, func(acker Acker) bool {
+		a := d.sealAnswer(d.v.Node(acker.Node).lastOrder(OpSeal).inPhase(d.s))
+		return a != nil && a.Source != nil
+	})
+}
+
+// cannotAskPrimary reports whether an acker has refused its seal because the primary's mysqld runs but cannot be asked.
+func (d failoverPlanner) cannotAskPrimary(acker NodeID) bool {
+	o := d.v.Node(acker).lastOrder(OpSeal).inPhase(d.s)
+	return o != nil && o.Answer != nil && o.Answer.Code == coded.CodeCannotClose
 }
 
 // foundCommitsAlone reports whether the primary's agent or an acker has found that the primary did not wait.

@@ -2,6 +2,7 @@ package acks
 
 import (
 	"context"
+	"time"
 
 	"ha/agent/node/mysqld"
 	"ha/mysqlctl"
@@ -24,8 +25,8 @@ func (s *Server) Mysqld() *mysqld.Server {
 func (s *Server) WithoutLog() mysqld.Replica { return s.md.Replica }
 
 // InspectSource asks a source what it has committed, and whether it accepts writes and waits for acknowledgements.
-func (s *Server) InspectSource(ctx context.Context, src raftfsm.Source) (*raftfsm.SourceState, error) {
-	return s.own.InspectSource(ctx, src)
+func (s *Server) InspectSource(ctx context.Context, src raftfsm.Source, connectWithin time.Duration) (*raftfsm.SourceState, error) {
+	return s.own.InspectSource(ctx, src, connectWithin)
 }
 
 type lifecycle struct {

@@ -90,23 +90,21 @@ func (e *executor) seal(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer)
 	return e.sealReplica(ctx, o, a)
 }
 
-// askSourceTimeout limits the question to a primary whose agent is silent. Its host is usually lost.
-const askSourceTimeout = 400 * time.Millisecond
+// reachSourceTimeout limits the attempt to connect to a primary whose agent is silent. Its host is usually lost.
+const reachSourceTimeout = 400 * time.Millisecond
 
-// inspectSource adds the state of the old primary to the answer, if the order names it and it answers (R13). It fails if
-// that server runs but has no free connection, so that this node is not sealed until it can look.
+// inspectSource adds the state of the old primary to the answer, if the order names it and it runs (R13). It fails if
+// that server runs but cannot be asked, so that this node is not sealed until it can.
 func (e *executor) inspectSource(ctx context.Context, inspector mysqld.SourceInspector, src *raftfsm.Source, a *raftfsm.Answer) error {
 	if src == nil || inspector == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, e.slow.Stretch(askSourceTimeout))
-	defer cancel()
-	found, err := inspector.InspectSource(ctx, *src)
-	if coded.CodeOf(err) == coded.CodeConnections {
+	found, err := inspector.InspectSource(ctx, *src, e.slow.Stretch(reachSourceTimeout))
+	if coded.CodeOf(err) == coded.CodeCannotClose {
 		return err
 	}
 	if err != nil {
-		e.log.Info("cannot ask the old primary whether its commits have waited for acknowledgements", "err", err.Error())
+		e.log.Info("the old primary's mysqld does not answer either", "err", err.Error())
 	}
 	a.Source = found
 	return nil

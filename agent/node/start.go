@@ -37,8 +37,12 @@ func (n *Node) takeOverMysqld(ctx context.Context) {
 	role := stored.Role
 	epoch, left := n.lease.Remaining()
 	st, err := n.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
-	if err == nil {
-		n.obs.NoteAsync(&st) // no poll would see that once the server is fenced
+	unattended := role == lease.RolePrimary && left <= 0
+	switch { // no poll would see asynchronous commits once the server is fenced
+	case err == nil:
+		n.obs.NoteAsync(&st)
+	case unattended:
+		n.obs.AssumeAsync()
 	}
 	writablePrimary := err == nil && !st.ReadOnly && role == lease.RolePrimary
 	if writablePrimary && n.cfg.OnlyMember != nil && n.cfg.OnlyMember() && !n.inMaintenance() {

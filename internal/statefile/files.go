@@ -50,7 +50,7 @@ var (
 		Holds:     "what mysqld has acknowledged, and which relay log holds it",
 		IfDamaged: "no failover relies on this replica until it has reached the primary again"})
 	FoundAsync = declare(File{Name: "found-async", Place: Agent, Durable: true,
-		Holds:     "marks a primary that has accepted writes without waiting for acknowledgements",
+		Holds:     "marks a primary that may have accepted writes without waiting for acknowledgements",
 		IfDamaged: stillMarked})
 	SourceCertificate = declare(File{Name: "source-certificate.json", Place: Agent, Durable: true, Key: "node",
 		Holds:     "on a witness, the certificates of the primary's mysqld",

@@ -18,13 +18,16 @@ const dialTimeout = 2 * time.Second
 // Dial returns a dialer for a [Subscription]. A connection closes when its context ends. timeout limits
 // the login and the setup queries. TCP keepalives detect a dead source host even before the first event.
 func Dial(timeout time.Duration) client.Dialer {
-	alive := net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interval: time.Second, Count: 3}
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		dial := func(ctx context.Context, addr string) (net.Conn, error) {
-			return (&net.Dialer{KeepAliveConfig: alive}).DialContext(ctx, network, addr)
-		}
+		dial := func(ctx context.Context, addr string) (net.Conn, error) { return Connect(ctx, network, addr) }
 		return DialWith(dial, timeout)(ctx, network, addr)
 	}
+}
+
+// Connect opens a connection that notices a lost host within seconds.
+func Connect(ctx context.Context, network, addr string) (net.Conn, error) {
+	alive := net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interval: time.Second, Count: 3}
+	return (&net.Dialer{KeepAliveConfig: alive}).DialContext(ctx, network, addr)
 }
 
 // DialWith is like Dial for another network than the host's.

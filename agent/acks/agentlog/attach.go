@@ -14,6 +14,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/mysql"
 
 	"ha/internal/coded"
+	"ha/internal/hostnames"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/flavor/detect"
@@ -84,52 +85,21 @@ func (l *Log) SourceExecuted(ctx context.Context, from raftfsm.Source) (gtid.Set
 	return s.Executed, err
 }
 
-// switchedOnQuery returns a row if a server is read-only, and one if its commits wait for acknowledgements.
-const switchedOnQuery = "SHOW GLOBAL VARIABLES WHERE Value <> 'OFF' AND " +
-	"Variable_name IN ('read_only', 'rpl_semi_sync_source_enabled', 'rpl_semi_sync_master_enabled')"
-
-// InspectSource asks a source what it has committed, and whether it accepts writes and waits for acknowledgements.
-func (l *Log) InspectSource(ctx context.Context, from raftfsm.Source) (*raftfsm.SourceState, error) {
-	verify, err := l.cfg.TLS(ctx, from.Host, from.Port)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	s, err := l.login(ctx, &target{Source: from}, verify)
-	if refusal(err).Class().NoFreeConnection() {
-		return nil, coded.Refused(coded.CodeConnections,
-			"the old primary runs but has no free connection, so it may be committing without acknowledgements")
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = s.Quit() }()
-	rows, err := s.Execute(switchedOnQuery)
-	if err != nil {
-		return nil, err
-	}
-	found := &raftfsm.SourceState{Executed: s.Executed, Writable: true}
-	for i := range rows.RowNumber() {
-		name, err := rows.GetString(i, 0)
-		if err != nil {
-			return nil, err
-		}
-		if name == "read_only" {
-			found.Writable = false
-		} else {
-			found.SemiSync = true
-		}
-	}
-	return found, nil
+// login connects to the source and asks it about itself. The connection is closed when ctx ends.
+func (l *Log) login(ctx context.Context, to *target, verify *tls.Config) (session, error) {
+	return l.loginOver(ctx, l.dial, to.Source, func() *tls.Config { return verify })
 }
 
-// login connects to the source and asks it about itself. The connection is closed when ctx ends.
-func (l *Log) login(ctx context.Context, to *target, verify *tls.Config) (s session, err error) {
-	connect := binlog.Dial(queryTimeout)
+func (l *Log) dial(ctx context.Context, addr string) (net.Conn, error) {
 	if l.cfg.Network != nil {
-		connect = binlog.DialWith(l.cfg.Network.Dial, queryTimeout)
+		return l.cfg.Network.Dial(ctx, addr)
 	}
+	return binlog.Connect(ctx, "tcp", addr)
+}
+
+// loginOver calls verify once it has connected. That returns nil for a connection without TLS.
+func (l *Log) loginOver(ctx context.Context, dialAddress hostnames.DialFunc, to raftfsm.Source, verify func() *tls.Config) (s session, err error) {
+	connect := binlog.DialWith(dialAddress, queryTimeout)
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return l.cfg.Names.Dial(ctx, addr, func(_ context.Context, addr string) (net.Conn, error) {
 			return connect(ctx, network, addr)
@@ -137,8 +107,8 @@ func (l *Log) login(ctx context.Context, to *target, verify *tls.Config) (s sess
 	}
 	s.Conn, err = client.ConnectWithDialer(ctx, "tcp", net.JoinHostPort(to.Host, strconv.Itoa(to.Port)), to.User, to.Password, "", dial,
 		func(c *client.Conn) error {
-			if verify != nil {
-				c.SetTLSConfig(verify)
+			if config := verify(); config != nil {
+				c.SetTLSConfig(config)
 			}
 			return nil
 		})

@@ -35,8 +35,8 @@ type Server struct {
 // SourceInspector logs in to a source with this node's replication account.
 type SourceInspector interface {
 	// InspectSource asks a source what it has committed, and whether it accepts writes and waits for acknowledgements.
-	// The error has the code HA-CONNECTIONS if the source has no free connection.
-	InspectSource(ctx context.Context, src raftfsm.Source) (*raftfsm.SourceState, error)
+	// Its host must accept the connection within connectWithin. If the server runs, any error has the code HA-CANNOT-CLOSE.
+	InspectSource(ctx context.Context, src raftfsm.Source, connectWithin time.Duration) (*raftfsm.SourceState, error)
 }
 
 // AgentLog is the log in which an agent acknowledges for its server. [Server.Replica] treats it as a part of the relay log.

@@ -52,15 +52,18 @@ type State struct {
 	NoClone bool
 
 	Running      bool
-	Runs         int  // number of starts
-	UnmanagedRun int  // the run that the agent did not start
-	DiedSilently bool // only CheckDead detects the death
-	Full         bool // it refuses new connections
+	Runs         int           // number of starts
+	UnmanagedRun int           // the run that the agent did not start
+	DiedSilently bool          // only CheckDead detects the death
+	Full         bool          // it refuses new connections
+	Denies       bool          // it refuses every login over the network
+	GreetsAfter  time.Duration // how long a new connection waits for its first packet
 	DumpingCore  bool
 	ShortOfCPU   bool // what Starved reports
 
 	ReadOnly       bool // super_read_only
 	SemiSync       bool
+	TimedOut       bool  // commits no longer wait, although semi-sync is enabled
 	AckCount       int   // acknowledgements that a commit needs
 	YesTx, NoTx    int64 // commits completed with and without an acknowledgement
 	Waiting        int   // commits that wait forever, so that Fence hangs

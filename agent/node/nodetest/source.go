@@ -12,6 +12,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,6 +21,7 @@ import (
 	"github.com/go-mysql-org/go-mysql/mysql"
 	"github.com/go-mysql-org/go-mysql/server"
 
+	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
 	"ha/mysqlctl/gtid"
@@ -83,7 +85,11 @@ func (c *session) serve() {
 	defer c.raw.Close()
 	var version string
 	var full bool
-	c.s.View(func(s *State) { version, full = s.Version, s.Full })
+	var delay time.Duration
+	c.s.View(func(s *State) { version, full, delay = s.Version, s.Full, s.GreetsAfter })
+	if !wait.Sleep(c.s.group.t.Context(), delay) || !c.thaw() {
+		return
+	}
 	if full {
 		refusal := binary.LittleEndian.AppendUint16([]byte{mysql.ERR_HEADER}, mysql.ER_CON_COUNT_ERROR)
 		refusal = append(refusal, "Too many connections"...)
@@ -110,7 +116,7 @@ func (c *session) GetCredential(user string) (server.Credential, bool, error) {
 	}
 	defer c.s.lock()()
 	a, exists := c.s.accounts[user]
-	return server.Credential{Passwords: []string{a.password}, AuthPluginName: mysql.AUTH_NATIVE_PASSWORD}, exists && !a.locked, nil
+	return server.Credential{Passwords: []string{a.password}, AuthPluginName: mysql.AUTH_NATIVE_PASSWORD}, exists && !a.locked && !c.s.Denies, nil
 }
 
 func (*session) OnAuthSuccess(*server.Conn) error { return nil }
@@ -135,8 +141,11 @@ func (c *session) HandleQuery(query string) (*mysql.Result, error) {
 		row = []any{c.s.UUID, c.s.Executed.String(), c.s.purged.String(), encrypts}
 	case strings.HasPrefix(query, "SELECT @@global.server_id, @@global.gtid_binlog_state,"):
 		row = []any{c.s.serverID(), c.s.position().Executed.String(), encrypts}
-	case strings.HasPrefix(query, "SHOW GLOBAL VARIABLES WHERE Value <> 'OFF' AND Variable_name IN ('read_only', 'rpl_semi_sync_"):
-		return c.switchedOn()
+	case strings.HasPrefix(query, "SHOW GLOBAL VARIABLES WHERE Variable_name = 'read_only' OR Variable_name LIKE 'rpl"):
+		return nameValueRows("read_only", onOff(c.s.ReadOnly), "rpl_semi_sync_source_enabled", onOff(c.s.SemiSync || c.s.TimedOut),
+			"rpl_semi_sync_source_wait_no_replica", "ON", "rpl_semi_sync_source_timeout", "4294967295000")
+	case strings.HasPrefix(query, "SHOW GLOBAL STATUS LIKE 'rpl"):
+		return nameValueRows("Rpl_semi_sync_source_status", onOff(c.s.SemiSync))
 	default:
 		c.s.group.t.Errorf("the fake server does not know the query %s", query)
 		return nil, mysqlctl.ErrUnsupported
@@ -333,15 +342,16 @@ func readAck(in io.Reader) (position uint64, err error) {
 	return binary.LittleEndian.Uint64(packet[1:]), nil
 }
 
-// switchedOn lists those of read_only and semi-sync that are on. The lock is held.
-func (c *session) switchedOn() (*mysql.Result, error) {
-	var rows [][]any
-	if c.s.ReadOnly {
-		rows = append(rows, []any{"read_only", "ON"})
+func onOff(on bool) string {
+	if on {
+		return "ON"
 	}
-	if c.s.SemiSync {
-		rows = append(rows, []any{"rpl_semi_sync_source_enabled", "ON"})
-	}
+	return "OFF"
+}
+
+// nameValueRows returns the result of a SHOW statement, given its names and values in turn.
+func nameValueRows(namesAndValues ...any) (*mysql.Result, error) {
+	rows := slices.Collect(slices.Chunk(namesAndValues, 2))
 	set, err := mysql.BuildSimpleTextResultset([]string{"Variable_name", "Value"}, rows)
 	return mysql.NewResult(set), err
 }

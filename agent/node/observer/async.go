@@ -69,9 +69,13 @@ const markTimeout = 200 * time.Millisecond
 
 // NoteAsync records a status that was read before the polls began.
 func (o *Observer) NoteAsync(st *mysqlctl.Status) {
-	if !commitsWithoutAcks(st) {
-		return
+	if commitsWithoutAcks(st) {
+		o.AssumeAsync()
 	}
+}
+
+// AssumeAsync records that the server may have committed without acknowledgements.
+func (o *Observer) AssumeAsync() {
 	select {
 	case <-o.async.set(true):
 	case <-time.After(markTimeout):
