@@ -677,7 +677,7 @@ groups:
         labels: {severity: "{{ $labels.severity }}"}
         annotations:
           summary: '{{ $labels.job }}{{ with $labels.node }}, {{ . }}{{ end }}: The archive has transactions that the cluster lost without noticing, as when all hosts go back to a snapshot. (HA-ARCHIVE-DIVERGED)'
-          description: 'Wait: archiving goes on in a new history once all agents run release 0.4.0 or later. Take a backup then. `ha restore --history` gets the lost transactions until they expire. Run `ha status` for details.'
+          description: 'Wait: archiving goes on in a new history once all agents are upgraded. Take a backup then. `ha restore --history` gets the lost transactions until they expire. Run `ha status` for details.'
       - alert: HaArchiveFailed
         expr: max by (job, code, severity, node) (ha_cluster_issue{code="HA-ARCHIVE-FAILED",severity!="info"})
         for: 5m
