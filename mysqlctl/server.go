@@ -93,7 +93,6 @@ type Files struct {
 	activeSettings  atomic.Pointer[ownSettings]     // the settings of the running mysqld
 	rollback        atomic.Pointer[plannedRollback] // the truncation that the next Start asks mysqld for
 	killedCommits   atomic.Pointer[gtid.Set]        // the transactions that such a truncation found committed
-	crashDoubt      atomic.Pointer[string]          // what the crash before the last start of a primary may have lost
 	rewrites        atomic.Uint64                   // odd while the binary log of the running server is being cut
 	removedSettings atomic.Pointer[ownSettings]     // the settings of a data directory that was removed to free space for a clone
 }

@@ -4,9 +4,11 @@
 package mysqlctl
 
 import (
+	"cmp"
 	"context"
 
 	"ha/internal/fsutil"
+	"ha/internal/statefile"
 	"ha/mysqlctl/binlog"
 )
 
@@ -17,8 +19,12 @@ func (s *Files) checkStoppedPrimary(ctx context.Context) {
 	if !byServerID || replicates || s.cfg.InspectOnly || s.rollback.Load().valid() {
 		return
 	}
-	if why := s.lostInCrash(ctx); why != "" {
-		s.crashDoubt.Store(&why)
+	lost := s.lostInCrash(ctx)
+	if lost == "" {
+		return
+	}
+	if err := statefile.CrashDoubt.In(s.cfg.DataDir).Write([]byte(lost)); err != nil {
+		s.log.Error("the crash may have lost a change: if this server stays the primary, run `ha verify --data`", "lost", lost, "err", err)
 	}
 }
 
@@ -38,10 +44,16 @@ func (s *Files) lostInCrash(ctx context.Context) string {
 	return ""
 }
 
-// TakeCrashDoubt returns, once, what a former primary may have lost in a crash although it has the GTIDs, or "".
-func (s *Binlogs) TakeCrashDoubt() string {
-	if why := s.files.crashDoubt.Swap(nil); why != nil {
-		return *why
+// CrashDoubt returns what a former primary may have lost in a crash although it has the GTIDs, or "".
+func (s *Binlogs) CrashDoubt() string {
+	lost, marked := statefile.CrashDoubt.In(s.files.cfg.DataDir).Mark()
+	if !marked {
+		return ""
 	}
-	return ""
+	return cmp.Or(lost, "its last changes")
+}
+
+// ForgetCrashDoubt is called once a comparison is arranged.
+func (s *Binlogs) ForgetCrashDoubt() error {
+	return removeIfExists(statefile.CrashDoubt.In(s.files.cfg.DataDir).String())
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -29,11 +30,33 @@ func TestCrashOfPrimaryIsDoubted(t *testing.T) {
 			must(t, n.Terminate(ctx))
 		}
 		must(t, n.Start(ctx))
-		if why := n.Binlogs.TakeCrashDoubt(); (why != "") != tt.doubted {
+		if why := mysqlctl.New(n.Config, nil).Binlogs.CrashDoubt(); (why != "") != tt.doubted {
 			t.Errorf("after %s, the doubt is %q", tt.name, why)
 		}
-		if unverified(n) || n.Binlogs.TakeCrashDoubt() != "" {
+		must(t, n.Binlogs.ForgetCrashDoubt())
+		if unverified(n) || n.Binlogs.CrashDoubt() != "" {
 			t.Errorf("after %s, the server is unverified, or the doubt stays", tt.name)
 		}
+	}
+}
+
+//ha:run mysql=ci mariadb=ci
+func TestLoggedAfterProbe(t *testing.T) {
+	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
+	ctx := mysqltest.Ctx(t, 3*time.Minute)
+	const margin = time.Second
+	must(t, n.Insert(ctx, "attended"))
+	must(t, n.Monitor.ProbeDisk(ctx))
+	time.Sleep(2*margin + margin/10) // MariaDB logs whole seconds
+	must(t, n.Terminate(ctx))
+	if n.Files.LoggedAfterProbe(margin) {
+		t.Error("a late shutdown counts as a transaction")
+	}
+	must(t, n.Start(ctx))
+	must(t, n.Primary.OpenWrites(ctx))
+	must(t, n.Insert(ctx, "unattended"))
+	must(t, n.Kill(ctx))
+	if !n.Files.LoggedAfterProbe(margin) || n.Files.LoggedAfterProbe(time.Hour) {
+		t.Error("the time of the last transaction is not compared with the probe's")
 	}
 }

@@ -28,7 +28,7 @@ const (
 	GapTables   GapKind = ""         // the member lacks tables
 	GapDump     GapKind = "dump"     // the member may lack rows of an SQL dump that was loaded on the primary
 	GapCompared GapKind = "compared" // `ha verify --data` has found different rows, of unknown cause
-	GapAhead    GapKind = "ahead"    // the primary lacked rows when it was promoted
+	GapAhead    GapKind = "ahead"    // the primary may have lacked rows when it was promoted
 )
 
 // Repair records the end of a difference that was only on one replica. Until then, that replica's binary log may lack
@@ -46,6 +46,11 @@ func (g Gap) differs() bool { return g.Kind == GapCompared || g.Kind == GapAhead
 
 // RowsDiffer reports whether the state records that a member's rows differ for an unknown reason.
 func (s *State) RowsDiffer(id NodeID) bool { return rowsDiffer(s.Gaps, id) }
+
+// MayBeAhead reports whether the state records that a member may have rows which the primary lacks.
+func (s *State) MayBeAhead(id NodeID) bool {
+	return slices.ContainsFunc(s.Gaps, func(g Gap) bool { return g.Node == id && g.Kind == GapAhead })
+}
 
 func rowsDiffer(gaps []Gap, id NodeID) bool {
 	return slices.ContainsFunc(gaps, func(g Gap) bool { return g.Node == id && g.differs() })

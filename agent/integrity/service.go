@@ -105,11 +105,14 @@ func integrityProblems(s *raftfsm.State, self raftfsm.NodeID, w *Watcher) (out [
 		out = append(out, raftfsm.Problem{Code: b.Code, Text: b.Text + ": the other members do not have this server's data"})
 	}
 	if found := w.Differences(); len(found) > 0 {
+		advice := "The cause is a write that bypassed the binary log (sql_log_bin=0). " +
+			"Repeat the write with binary logging on, or rebuild the other nodes from the node that has it (ha rebuild --node NODE --from NODE)"
+		if slices.ContainsFunc(i.Gaps, func(g raftfsm.Gap) bool { return g.Kind == raftfsm.GapAhead }) {
+			advice = "This primary may lack rows that the others have, so copy those to it before you rebuild any node"
+		}
 		out = append(out, raftfsm.Problem{
 			Code: coded.CodeUnlogged,
-			Text: strings.Join(found, "; ") + ". The cause is a write that bypassed the binary log (sql_log_bin=0). " +
-				"Repeat the write with binary logging on, or rebuild the other nodes from the node that has it (ha rebuild --node NODE --from " +
-				"NODE). `ha verify --data` lists the differences, and clears this problem if there are none",
+			Text: strings.Join(found, "; ") + ". " + advice + ". `ha verify --data` lists the differences, and clears this problem if there are none",
 		})
 	}
 	if i.Loading != "" {

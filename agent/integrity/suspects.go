@@ -208,7 +208,7 @@ func (w *Watcher) suspectAfterDump(ctx context.Context, s *raftfsm.State) {
 	if !w.countDumps(ctx) || w.findings().Break != nil {
 		return
 	}
-	w.suspectAll(s, "a dump was loaded on "+s.Name(w.cfg.Self))
+	w.suspectAll(s, raftfsm.GapDump, "a dump was loaded on "+s.Name(w.cfg.Self))
 }
 
 // compareAfterCrash has the replicas compared if this server has kept its role after a crash that may have lost a change.
@@ -218,20 +218,31 @@ func (w *Watcher) compareAfterCrash(s *raftfsm.State, r *raftfsm.Report) {
 	if s.Phase != raftfsm.PhaseSettled || isPrimary && r.ReadOnly {
 		return
 	}
-	lost := w.cfg.Server.TakeCrashDoubt()
-	if lost != "" && isPrimary { // a replica is marked as unverified instead
-		w.suspectAll(s, s.Name(w.cfg.Self)+" has crashed and may have lost "+lost)
+	lost := w.cfg.Server.CrashDoubt()
+	if lost == "" {
+		return
+	}
+	var err error
+	if isPrimary { // a replica is marked as unverified instead
+		w.suspectAll(s, raftfsm.GapAhead, s.Name(w.cfg.Self)+" has crashed and may have lost "+lost)
 		w.cfg.Notify()
+		err = writeLedger(w.cfg.File, w.findings())
+	}
+	if err == nil {
+		err = w.cfg.Server.ForgetCrashDoubt()
+	}
+	if err != nil {
+		w.cfg.Log.Debug("cannot record that the data are to be compared after a crash", "err", err)
 	}
 }
 
 // suspectAll marks the other members as possibly different until their rows are compared with this primary's.
-func (w *Watcher) suspectAll(s *raftfsm.State, why string) {
+func (w *Watcher) suspectAll(s *raftfsm.State, kind raftfsm.GapKind, why string) {
 	var all []suspect
 	now := time.Now().UnixMilli()
 	for _, m := range s.DataMembers() {
 		if m.ID != w.cfg.Self && !m.Follower && !s.Outdated(m.ID) {
-			all = append(all, suspect{Gap: raftfsm.Gap{Node: m.ID, Kind: raftfsm.GapDump, Load: now,
+			all = append(all, suspect{Gap: raftfsm.Gap{Node: m.ID, Kind: kind, Load: now,
 				Text: why + ", and " + m.Name + " has not been compared with it yet"}})
 		}
 	}

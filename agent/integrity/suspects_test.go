@@ -94,10 +94,11 @@ type crashedServer struct {
 	doubt string
 }
 
-func (s *crashedServer) TakeCrashDoubt() string {
-	doubt := s.doubt
+func (s *crashedServer) CrashDoubt() string { return s.doubt }
+
+func (s *crashedServer) ForgetCrashDoubt() error {
 	s.doubt = ""
-	return doubt
+	return nil
 }
 
 func TestReplicasAreComparedIfCrashedPrimaryKeepsItsRole(t *testing.T) {
@@ -115,7 +116,9 @@ func TestReplicasAreComparedIfCrashedPrimaryKeepsItsRole(t *testing.T) {
 		s.Primary = successor
 		s.Phase = raftfsm.PhaseSettled
 		w.compareAfterCrash(s, &raftfsm.Report{ReadOnly: successor != "a"})
-		if gaps := w.Integrity().Gaps; len(gaps) != wantSuspects {
+		restarted := New(w.cfg)
+		gaps := restarted.Integrity().Gaps
+		if len(gaps) != wantSuspects || len(gaps) > 0 && gaps[0].Kind != raftfsm.GapAhead || w.cfg.Server.CrashDoubt() != "" {
 			t.Errorf("with the primary %s: %+v", successor, gaps)
 		}
 	}

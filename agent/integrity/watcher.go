@@ -34,7 +34,8 @@ type Server interface {
 	Rewrites() uint64
 	LastRewrite() int64
 	DoubtsRecovery() bool
-	TakeCrashDoubt() string
+	CrashDoubt() string
+	ForgetCrashDoubt() error
 	UnloggedSessions(ctx context.Context) ([]string, error)
 	DumpLoads(ctx context.Context) (int64, error)
 }

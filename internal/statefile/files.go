@@ -186,6 +186,9 @@ var (
 	Crashed = declare(File{Name: "ha.crashed", Place: Server, Durable: true, Mode: 0o644,
 		Holds:     "marks that a crash or the applier is the reason for that",
 		IfDamaged: stillMarked})
+	CrashDoubt = declare(File{Name: "ha.crash-doubt", Place: Server, Durable: true, Mode: 0o644,
+		Holds:     "on MariaDB, what a primary may have lost in a crash, until its next role is known",
+		IfDamaged: stillMarked})
 	Mismatched = declare(File{Name: "ha.mismatched", Place: Server, Durable: true, Mode: 0o644, Key: "why",
 		Holds:     "on MariaDB, marks a binary log with other transactions than were received",
 		IfDamaged: stillMarked})
