@@ -4,8 +4,10 @@ package agent
 
 import (
 	"slices"
+	"testing"
 	"time"
 
+	"ha/agent/node/nodetest"
 	"ha/api"
 )
 
@@ -72,4 +74,36 @@ func (h *history) staysOK(*bubbleHost) {
 			h.t.Fatalf("%v: a false alarm: %s: %+v %+v", h.now(), st.Health, st.Claims, st.Issues)
 		}
 	}
+}
+
+// The hosts share a disk that is slow for two syncs in three. A replica that probed it only every ten seconds could meet
+// the fast ones alone for a while, and would then pass for a better place for the primary.
+//
+//ha:run none=test idle
+func TestBubbleSharedSlowDiskIsNoAlarm(t *testing.T) {
+	inHistory(t, 1, clusterShapes[0], func(h *history) {
+		const luckyProbes = 5
+		primary, _ := h.calm()
+		h.pass(30 * time.Second)
+		earlier := map[*bubbleHost]int{}
+		for _, host := range h.servers() {
+			host.db.View(func(s *nodetest.State) { earlier[host] = s.Probes })
+		}
+		for range 45 {
+			for _, host := range h.servers() {
+				host.db.Set(func(s *nodetest.State) {
+					n := s.Probes - earlier[host]
+					s.ProbeTakes = 50 * time.Millisecond
+					if n%3 == 0 || host != primary && n < luckyProbes {
+						s.ProbeTakes = time.Millisecond
+					}
+				})
+			}
+			h.burst()
+			h.pass(time.Second)
+			if st := h.status(); st.Health != api.HealthOK {
+				h.t.Fatalf("%s: %+v", st.Health, st.Issues)
+			}
+		}
+	})
 }

@@ -147,6 +147,12 @@ func TestBubbleAgentsReturnAfterTheLastResort(t *testing.T) {
 			h.pass(20 * time.Second)
 			primary.db.Set(func(s *nodetest.State) { s.Full = false })
 		},
+		"the primary's first, after its host has lost power": func(h *history, primary *bubbleHost) {
+			h.pass(10 * time.Second)
+			h.reboot(primary)
+			h.pass(6 * time.Second)
+			h.bootAll(h.membersExcept(primary))
+		},
 		"the primary's first, and twice": func(h *history, primary *bubbleHost) {
 			h.boot(primary)
 			h.pass(2 * time.Second)
@@ -177,6 +183,12 @@ var obstacles = []randomStep{
 	{"it has locked the replicas out", 1, nil, setting(func(s *nodetest.State) { s.Denies = true })},
 	{"it does not answer its own agent", 1, nil, func(h *history, primary *bubbleHost) {
 		primary.db.Set(func(s *nodetest.State) { s.Frozen = true })
+		h.boot(primary)
+		h.pass(10 * time.Second)
+	}},
+	{"it crashes before its own agent returns", 1, nil, func(h *history, primary *bubbleHost) {
+		h.pass(10 * time.Second)
+		h.killMysqld(primary)
 		h.boot(primary)
 		h.pass(10 * time.Second)
 	}},
@@ -227,6 +239,7 @@ func (h *history) bootOrKill(host, primary *bubbleHost) {
 		h.note("%s: cut the power, and restart the coordinator", primary.name)
 		h.cutPower(primary)
 		h.restartAgent(c)
+	case host == primary && host.alive() && !host.db.Alive(): // only its agent can tell now
 	case host.alive() && (host == primary || h.random.IntN(3) == 0):
 		h.note("%s: kill the agent", host.name)
 		h.killAgent(host)
@@ -261,6 +274,30 @@ func (h *history) lastResortOn(primary *bubbleHost) {
 	h.pass(5 * time.Second)
 	if len(h.acked(released)) == 0 {
 		h.t.Fatal("commits still wait")
+	}
+}
+
+// Commits hang while a failover waits for a slow applier, so that is when an operator may take the last resort.
+func TestBubbleLastResortDuringAFailover(t *testing.T) {
+	for seed := range 8 { // either replica may be ready first
+		inHistory(t, seed, clusterShapes[0], func(h *history) {
+			primary, before := h.calm()
+			setApplyTime := func(d time.Duration) {
+				for _, host := range h.membersExcept(primary) {
+					host.db.Set(func(s *nodetest.State) { s.ApplyTime = d })
+				}
+			}
+			setApplyTime(10 * time.Second)
+			h.killAgent(primary)
+			h.pass(15 * time.Second)
+			if _, s := h.coordinator(); s.Phase != raftfsm.PhaseRevoke || s.Epoch != before.Epoch {
+				h.t.Fatalf("the failover does not wait: epoch %d, %v", s.Epoch, s.Phase)
+			}
+			h.must(nodetest.Parts(primary.db).Primary.ConfigureSource(h.t.Context(), 0))
+			h.pass(5 * time.Second)
+			setApplyTime(0)
+			h.pass(30 * time.Second)
+		})
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"ha/internal/fsutil"
 	"ha/internal/platform"
+	"ha/mysqlctl/binlog"
 )
 
 const (
@@ -135,7 +136,7 @@ func probeDisk(dir string) (took time.Duration, err error) {
 	if usage.Free < fullBelow {
 		return 0, fmt.Errorf("%w: %d bytes are free in %s", ErrDiskFull, usage.Free, dir)
 	}
-	f, err := os.OpenFile(filepath.Join(dir, ".ha_probe"), os.O_CREATE|os.O_WRONLY, 0o600)
+	f, err := os.OpenFile(filepath.Join(dir, probeFile), os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return 0, diskError(dir, err)
 	}
@@ -167,3 +168,26 @@ func diskError(dir string, err error) error {
 // SlowSync is the sync time above which a disk counts as slow. On such a disk, commits are twice as fast if the
 // replica's agent sends the semi-sync acknowledgements instead of its mysqld.
 const SlowSync = 800 * time.Microsecond
+
+// probeFile is written by each probe, so its time is the agent's last sign of life on that disk.
+const probeFile = ".ha_probe"
+
+// LoggedAfterProbe reports whether a stopped server has logged a transaction more than d after the last disk probe.
+func (s *Files) LoggedAfterProbe(d time.Duration) bool {
+	probe, err := os.Stat(s.inDir(probeFile))
+	if err != nil { // no agent has run with this server
+		return false
+	}
+	limit := probe.ModTime().Add(d)
+	if !s.lastLogged().After(limit) {
+		return false
+	}
+	names, _ := s.binlogFiles()
+	for _, name := range slices.Backward(names) { // a shutdown or a start changes a file without a transaction
+		_, at, err := binlog.ReadEnd(name)
+		if err != nil || !at.IsZero() {
+			return err != nil || at.After(limit)
+		}
+	}
+	return false
+}

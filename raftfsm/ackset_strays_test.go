@@ -75,7 +75,7 @@ func TestOutsideAckerBlocksFailover(t *testing.T) {
 		p.settle()
 		for _, o := range Decide(*s, p.v).Do {
 			if n := p.v.Node(o.To); n != a {
-				n.Orders = []OrderView{{Order: o, Age: time.Minute, Answer: &Answer{OK: true, Running: true, ServerUUID: n.Report.ServerUUID, Executed: a.Report.Executed}}}
+				n.Orders = []OrderView{{Order: o, Age: lookValidFor, Answer: &Answer{OK: true, Running: true, ServerUUID: n.Report.ServerUUID, Executed: a.Report.Executed}}}
 			}
 		}
 		if p.settle(); (s.Epoch == 1) != outsider {

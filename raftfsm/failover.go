@@ -140,7 +140,7 @@ func (d failoverPlanner) sealAll() (f []sealed, waitFor []NodeID, done bool) {
 		}
 		ask := Order{To: m.ID, Op: OpSeal, Former: !acker, Discard: d.mayRemoveNoOps(m.ID)}
 		ask.Damaged = d.lossAllowed() && d.sealsDamaged(m.ID)
-		if acker && d.asksPrimary(m.ID) {
+		if acker && d.asksPrimary(m.ID) && !d.primaryWasAsked() {
 			ask.Source = d.primarySource(m)
 		}
 		if m.ID == d.s.Primary && d.startedToSeal() {

@@ -8,8 +8,12 @@ import (
 	"ha/mysqlctl/gtid"
 )
 
-// promote commits the next epoch with its primary, ack set, k and floor in one command (R4).
+// promote commits the next epoch with its primary, ack set, k and floor in one command (R4), unless the old primary has
+// to be looked at first (R13).
 func (d failoverPlanner) promote(c sealed, executed gtid.Set, uuid string, f []sealed, lossy bool) {
+	if d.looksAgain(c, f) {
+		return
+	}
 	var ackers []Acker
 	if d.s.Primary != "" || d.s.cutsOver() { // the first primary has no replication accounts yet, so it gets its ackers later (R5)
 		ackers = d.initialAckers(c, executed, f)

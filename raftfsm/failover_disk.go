@@ -114,6 +114,16 @@ func (r *Report) SlowCommitTime() time.Duration {
 	return syncsPerCommit * r.DiskSync
 }
 
+// ComparesDisks reports whether the primary's disk may soon count as slow. A busy replica otherwise has only two recent
+// probes, which can both be fast by chance on a disk that it shares with the primary.
+func (obs *Observations) ComparesDisks(s *State) bool {
+	if s.Primary == "" {
+		return false
+	}
+	r := obs.node(s.Primary).report
+	return r != nil && r.DiskSync >= SlowSync
+}
+
 // SlowPrimaryDisk reports whether the primary's disk delays its commits, and returns a member that could take over
 // with a much faster one, if any. That causes no failover, because the load may be what slows the disk.
 func SlowPrimaryDisk(s *State, v *View) (faster NodeID, slow bool) {

@@ -26,15 +26,44 @@ func (d failoverPlanner) asksPrimary(acker NodeID) bool {
 	p, r := d.v.Node(d.s.Primary), d.v.Node(acker).Report
 	unattended := p.Report == nil || p.Age > d.s.Policy.Lease
 	canAsk := r != nil && r.Level >= levelSealOptions
-	return d.s.K > 0 && unattended && canAsk && !d.lossAllowed() && !d.primaryWasAsked()
+	return d.s.K > 0 && unattended && canAsk && !d.lossAllowed()
 }
 
-// primaryWasAsked reports whether an acker has looked at the primary's mysqld. Those that cannot need no longer try.
+// primaryWasAsked reports whether an acker has found the primary's mysqld. Those that cannot need no longer try.
 func (d failoverPlanner) primaryWasAsked() bool {
-	return slices.ContainsFunc(d.s.Ackers, func(acker Acker) bool {
-		a := d.sealAnswer(d.v.Node(acker.Node).lastOrder(OpSeal).inPhase(d.s))
-		return a != nil && a.Source != nil
-	})
+	return slices.ContainsFunc(d.sealedSoFar(), sealed.hasAskedPrimary)
+}
+
+func (x sealed) hasAskedPrimary() bool { return x.a.Source != nil }
+
+// lookValidFor is how old the last look at the primary may be at the promotion. It exceeds any wait for further seals.
+const lookValidFor = 2 * sealGraceLong
+
+// looksAgain repeats the seal of one acker if the failover has taken so long that the primary must be looked at again
+// before the promotion. It reports whether it did.
+func (d failoverPlanner) looksAgain(candidate sealed, f []sealed) bool {
+	lastSeal := func(x sealed) *OrderView { return d.v.Node(x.m.ID).lastOrder(OpSeal).inPhase(d.s) }
+	hasJustLooked := func(x sealed) bool {
+		o := lastSeal(x)
+		return o != nil && o.Order.Source != nil && o.Age <= lookValidFor
+	}
+	primaryHasStopped := d.s.Final != nil || slices.Contains(ids(f), d.s.Primary)
+	if d.s.Primary == "" || primaryHasStopped || slices.ContainsFunc(f, hasJustLooked) {
+		return false
+	}
+	// The best acker to look is one that was able to before, or else the one on which the failover depends anyway.
+	able := slices.DeleteFunc(slices.Clone(f), func(x sealed) bool { return !x.hasAskedPrimary() })
+	for _, x := range slices.Concat(able, []sealed{candidate}, f) {
+		if lastSeal(x) == nil || !d.s.IsAcker(x.m.ID) || !d.fresh(d.v.Node(x.m.ID)) || !d.asksPrimary(x.m.ID) {
+			continue
+		}
+		again := lastSeal(x).Order
+		again.Source = d.primarySource(x.m)
+		d.ensure(again)
+		d.explain("epoch %d is closed; %s looks at the old primary once more", d.s.Epoch, x.m.Name)
+		return true
+	}
+	return false
 }
 
 // cannotAskPrimary reports whether an acker has refused its seal because the primary's mysqld runs but cannot be asked.

@@ -479,6 +479,7 @@ func (c *Coordinator) Report(ctx context.Context, report raftfsm.Report) (raftfs
 	c.tracker.reported(&s, r, c.Now())
 	if c.seen != nil {
 		g.IdleInterval, g.Slowdown = c.seen.IdleInterval(&s, r.Node), c.seen.Slowdown()
+		g.CompareDisks = c.seen.ComparesDisks(&s)
 	}
 	c.mu.Unlock()
 	if g.Lease == 0 {

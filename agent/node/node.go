@@ -206,7 +206,7 @@ func (n *Node) wire() {
 	})
 	housekeeping := make(chan struct{}, 1)
 	observing := observer.Config{
-		Server: observer.Server{Process: md.Process, Connections: md.Connections, Options: md.Options, Monitor: md.Monitor,
+		Server: observer.Server{Process: md.Process, Connections: md.Connections, Options: md.Options, Monitor: md.Monitor, Files: md.Files,
 			Accounts: md.Accounts, Replica: md.Replica, Events: md.Events, Tables: md.Tables},
 		Tokens: n.tokens, Supervisor: n.sup, Fence: n.fence, Clock: cfg.Clock, Log: n.log, DataDir: cfg.DataDir,
 		InMaintenance: n.inMaintenance, Slowdown: n.slow, NewReport: n.newReport, Send: cfg.Send,

@@ -30,11 +30,14 @@ func (n *Node) takeOverMysqld(ctx context.Context) {
 	}()
 	n.sup.Adopt(ctx)
 	n.rebuild.KillLeftoverServers(ctx)
-	if !n.md.Process.Alive() {
-		return
-	}
 	stored := n.tokens.Now()
 	role := stored.Role
+	if !n.md.Process.Alive() {
+		if role == lease.RolePrimary {
+			n.obs.NoteUnattendedCommits()
+		}
+		return
+	}
 	epoch, left := n.lease.Remaining()
 	st, err := n.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
 	unattended := role == lease.RolePrimary && left <= 0

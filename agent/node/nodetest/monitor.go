@@ -74,10 +74,22 @@ func (s *State) replicaStatus() *mysqlctl.ReplicaStatus {
 }
 
 // ProbeDisk counts the probe.
-func (s *Server) ProbeDisk(context.Context) error {
+func (s *Server) ProbeDisk(ctx context.Context) error {
+	var takes time.Duration
+	s.View(func(s *State) { takes = s.ProbeTakes })
+	if takes > 0 {
+		wait.Sleep(ctx, takes)
+	}
 	defer s.lock()()
 	s.Probes++
+	s.probedAt = time.Now()
 	return s.Fail["ProbeDisk"]
+}
+
+// LoggedAfterProbe reports whether a transaction was logged more than d after the last call of ProbeDisk.
+func (s *Server) LoggedAfterProbe(d time.Duration) bool {
+	defer s.lock()()
+	return s.Probes > 0 && len(s.binlog) > 0 && s.binlog[len(s.binlog)-1].at.After(s.probedAt.Add(d))
 }
 
 // SyncTime returns the fsync latency of a fast disk, after as many probes as a real server needs.

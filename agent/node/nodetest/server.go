@@ -74,7 +74,9 @@ type State struct {
 	BinlogBytes    int64    // size of the current binary log
 	NoOpSet        gtid.Set // transactions that change no row
 	EventsOff      int      // disabled scheduled events
-	Probes         int      // calls of ProbeDisk
+	ProbeTakes     time.Duration
+	probedAt       time.Time
+	Probes         int // calls of ProbeDisk
 
 	// Log lists the effects in order. Hang, Fail and After use the same names, most of which are those of the methods.
 	Log   []string

@@ -81,3 +81,15 @@ func (o *Observer) AssumeAsync() {
 	case <-time.After(markTimeout):
 	}
 }
+
+// unattendedAfter exceeds the longest pause between two disk probes by the time that an operator needs to act.
+const unattendedAfter = busyProbeEvery + 5*time.Second
+
+// NoteUnattendedCommits examines a primary that is down when its agent starts. If it went on committing without that agent,
+// nothing shows whether those commits have waited.
+func (o *Observer) NoteUnattendedCommits() {
+	if o.md.Files.LoggedAfterProbe(unattendedAfter) {
+		o.log.Warn("mysqld has committed without its agent and is down now, so a failover needs all its transactions")
+		o.AssumeAsync()
+	}
+}

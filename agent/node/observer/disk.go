@@ -41,7 +41,8 @@ func (o *Observer) RunDiskProbes(ctx context.Context) error {
 			continue
 		}
 		o.mu.Lock()
-		busy := !requested && o.disk == nil && !o.speed.suspect() && !o.status.Executed.Equal(executed)
+		wanted := requested || o.disk != nil || o.speed.suspect() || o.compareDisks
+		busy := !wanted && !o.status.Executed.Equal(executed)
 		executed = o.status.Executed
 		o.mu.Unlock()
 		if busy && o.clock.Boottime()-probed < busyProbeEvery && o.md.Monitor.SyncTime() > 0 {

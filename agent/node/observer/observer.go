@@ -53,6 +53,7 @@ type Server struct {
 	Replica     mysqld.Replica
 	Events      mysqld.Events
 	Tables      mysqld.Tables
+	Files       mysqld.Files
 }
 
 // Config configures an [Observer].
@@ -135,6 +136,7 @@ type Observer struct {
 	seq            uint64
 	last           raftfsm.Report
 	due            time.Duration // when the next report is due
+	compareDisks   bool          // see raftfsm.Grant
 	idleInterval   time.Duration // report interval while idle; 0 for the default
 	alert          time.Duration // the idle interval does not apply before this time
 	changed        bool          // the last report contained a change, or came before busyUntil

@@ -124,6 +124,7 @@ func (o *Observer) send(ctx context.Context, r raftfsm.Report, at time.Duration)
 	o.idleInterval = 0
 	if err == nil {
 		o.idleInterval = g.IdleInterval
+		o.compareDisks = g.CompareDisks
 	}
 	o.mu.Unlock()
 	if err != nil {
