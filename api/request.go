@@ -40,7 +40,7 @@ func (e *StatusError) Error() string {
 
 // Is makes the status 404 match [ErrUnknownPath].
 func (e *StatusError) Is(target error) bool {
-	return target == ErrUnknownPath && e.Status == http.StatusNotFound //nolint:errorlint // errors.Is unwraps
+	return target == ErrUnknownPath && e.Status == http.StatusNotFound
 }
 
 // Do sends a request to an agent, and returns the response if its status is 200. Otherwise the error is the agent's own

@@ -40,8 +40,10 @@ func TestCrashOfPrimaryIsDoubted(t *testing.T) {
 	}
 }
 
-//ha:run mysql=ci mariadb=ci
-func TestLoggedAfterProbe(t *testing.T) {
+// In /dev/shm, MariaDB maps its redo log into memory, and so never changes that file's time.
+//
+//ha:run mysql=ci mariadb=ci disk
+func TestCommittedAfterProbe(t *testing.T) {
 	n := mysqltest.Primary(t, 0, mysqltest.Start(t, 1)...)
 	ctx := mysqltest.Ctx(t, 3*time.Minute)
 	const margin = time.Second
@@ -49,14 +51,29 @@ func TestLoggedAfterProbe(t *testing.T) {
 	must(t, n.Monitor.ProbeDisk(ctx))
 	time.Sleep(2*margin + margin/10) // MariaDB logs whole seconds
 	must(t, n.Terminate(ctx))
-	if n.Files.LoggedAfterProbe(margin) {
+	if n.Files.CommittedAfterProbe(margin) {
 		t.Error("a late shutdown counts as a transaction")
 	}
 	must(t, n.Start(ctx))
 	must(t, n.Primary.OpenWrites(ctx))
 	must(t, n.Insert(ctx, "unattended"))
 	must(t, n.Kill(ctx))
-	if !n.Files.LoggedAfterProbe(margin) || n.Files.LoggedAfterProbe(time.Hour) {
+	if !n.Files.CommittedAfterProbe(margin) || n.Files.CommittedAfterProbe(time.Hour) {
 		t.Error("the time of the last transaction is not compared with the probe's")
+	}
+
+	must(t, n.Start(ctx))
+	must(t, n.Primary.OpenWrites(ctx))
+	must(t, n.Primary.ConfigureSource(ctx, 1))
+	before := n.MustStatus().Executed
+	n.InsertWaiting("released")
+	loggedBeyond(t, n, before, 1)
+	must(t, n.Monitor.ProbeDisk(ctx))
+	time.Sleep(2 * margin)
+	must(t, n.Primary.ConfigureSource(ctx, 0))
+	time.Sleep(2 * margin) // InnoDB writes a commit within a second
+	must(t, n.Kill(ctx))
+	if !n.Files.CommittedAfterProbe(margin) {
+		t.Error("a commit that has waited since before the probe is missed")
 	}
 }

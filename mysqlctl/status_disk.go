@@ -172,17 +172,26 @@ const SlowSync = 800 * time.Microsecond
 // probeFile is written by each probe, so its time is the agent's last sign of life on that disk.
 const probeFile = ".ha_probe"
 
-// LoggedAfterProbe reports whether a stopped server has logged a transaction more than d after the last disk probe.
-func (s *Files) LoggedAfterProbe(d time.Duration) bool {
+// CommittedAfterProbe reports whether the server may have committed a transaction more than d after the last disk probe.
+func (s *Files) CommittedAfterProbe(d time.Duration) bool {
 	probe, err := os.Stat(s.inDir(probeFile))
 	if err != nil { // no agent has run with this server
 		return false
 	}
 	limit := probe.ModTime().Add(d)
+	names, _ := s.binlogFiles()
+	if len(names) == 0 {
+		return false
+	}
+	// A commit that has waited was logged long before, and changes only the redo log. So does a slow shutdown.
+	if s.lastRedoWrite().After(limit) {
+		if inUse, err := binlog.InUse(names[len(names)-1]); inUse || err != nil {
+			return true
+		}
+	}
 	if !s.lastLogged().After(limit) {
 		return false
 	}
-	names, _ := s.binlogFiles()
 	for _, name := range slices.Backward(names) { // a shutdown or a start changes a file without a transaction
 		_, at, err := binlog.ReadEnd(name)
 		if err != nil || !at.IsZero() {
@@ -190,4 +199,17 @@ func (s *Files) LoggedAfterProbe(d time.Duration) bool {
 		}
 	}
 	return false
+}
+
+// lastRedoWrite returns when InnoDB last wrote its redo log, or the zero time if that is not in the data directory.
+func (s *Files) lastRedoWrite() (last time.Time) {
+	for _, pattern := range []string{"ib_logfile*", "#innodb_redo/*"} {
+		paths, _ := filepath.Glob(filepath.Join(fsutil.GlobQuoted(s.cfg.DataDir), pattern))
+		for _, path := range paths {
+			if info, err := os.Stat(path); err == nil && info.ModTime().After(last) {
+				last = info.ModTime()
+			}
+		}
+	}
+	return last
 }

@@ -42,8 +42,10 @@ func (n *Node) takeOverMysqld(ctx context.Context) {
 	st, err := n.fence.StatusWithin(ctx, nodeutil.QueryTimeout)
 	unattended := role == lease.RolePrimary && left <= 0
 	switch { // no poll would see asynchronous commits once the server is fenced
-	case err == nil:
+	case err == nil && !st.ReadOnly:
 		n.obs.NoteAsync(&st)
+	case err == nil && unattended: // someone may have restarted it, or made it read-only
+		n.obs.NoteUnattendedCommits()
 	case unattended:
 		n.obs.AssumeAsync()
 	}

@@ -128,6 +128,16 @@ func ReadRollback(ctx context.Context, files []string, keep gtid.Set, inMemory f
 	return all, nil
 }
 
+// InUse reports whether a binary log has not been closed: its server runs, or has crashed.
+func InUse(name string) (bool, error) {
+	errEnough := errors.New("the head of the file has been read")
+	r, err := walkLog(name, func(*binlogReader, transaction) error { return errEnough })
+	if err != nil && !errors.Is(err, errEnough) {
+		return false, err
+	}
+	return r.inUse, nil
+}
+
 // UnfinishedAtCrash returns [Rollback.Unfinished] for a stopped server that keeps all its transactions. After a clean
 // shutdown, it reads only the beginning of the last file.
 func UnfinishedAtCrash(ctx context.Context, files []string, inMemory func(schema, table string) bool) (gtid.Set, error) {
@@ -135,13 +145,8 @@ func UnfinishedAtCrash(ctx context.Context, files []string, inMemory func(schema
 		return gtid.Set{}, nil
 	}
 	last := files[len(files)-1]
-	errFirst := errors.New("the first transaction")
-	r, err := walkLog(last, func(*binlogReader, transaction) error { return errFirst })
-	if err != nil && !errors.Is(err, errFirst) {
+	if inUse, err := InUse(last); err != nil || !inUse {
 		return gtid.Set{}, err
-	}
-	if !r.inUse {
-		return gtid.Set{}, nil
 	}
 	all, _, err := ReadEnd(last)
 	if err != nil {

@@ -98,8 +98,8 @@ type Process interface {
 type Files interface {
 	// DropLogs removes the log files that belong to the data directory dir but are stored outside it.
 	DropLogs(dir string, pause func() bool) (done bool, err error)
-	// LoggedAfterProbe reports whether the stopped server has logged a transaction more than d after the last disk probe.
-	LoggedAfterProbe(d time.Duration) bool
+	// CommittedAfterProbe reports whether the server may have committed a transaction more than d after the last disk probe.
+	CommittedAfterProbe(d time.Duration) bool
 	MemoryTables() ([]memtable.Table, error)
 	NewestRelayLog() (string, error)
 	OfflinePosition() (gtid.Set, error)

@@ -86,8 +86,8 @@ func (s *Server) ProbeDisk(ctx context.Context) error {
 	return s.Fail["ProbeDisk"]
 }
 
-// LoggedAfterProbe reports whether a transaction was logged more than d after the last call of ProbeDisk.
-func (s *Server) LoggedAfterProbe(d time.Duration) bool {
+// CommittedAfterProbe reports whether a transaction was logged more than d after the last call of ProbeDisk.
+func (s *Server) CommittedAfterProbe(d time.Duration) bool {
 	defer s.lock()()
 	return s.Probes > 0 && len(s.binlog) > 0 && s.binlog[len(s.binlog)-1].at.After(s.probedAt.Add(d))
 }

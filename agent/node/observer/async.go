@@ -85,11 +85,11 @@ func (o *Observer) AssumeAsync() {
 // unattendedAfter exceeds the longest pause between two disk probes by the time that an operator needs to act.
 const unattendedAfter = busyProbeEvery + 5*time.Second
 
-// NoteUnattendedCommits examines a primary that is down when its agent starts. If it went on committing without that agent,
+// NoteUnattendedCommits examines a primary that is down or read-only when its agent starts. If it went on committing without that agent,
 // nothing shows whether those commits have waited.
 func (o *Observer) NoteUnattendedCommits() {
-	if o.md.Files.LoggedAfterProbe(unattendedAfter) {
-		o.log.Warn("mysqld has committed without its agent and is down now, so a failover needs all its transactions")
+	if o.md.Files.CommittedAfterProbe(unattendedAfter) {
+		o.log.Warn("mysqld may have committed without its agent, so a failover needs all its transactions")
 		o.AssumeAsync()
 	}
 }
