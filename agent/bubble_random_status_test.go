@@ -107,3 +107,20 @@ func TestBubbleSharedSlowDiskIsNoAlarm(t *testing.T) {
 		}
 	})
 }
+
+// A witness reports its log as stalled only after two seconds. Until then, its evidence must count as that old.
+//
+//ha:run none=test idle
+func TestBubbleWitnessWithHangingWriteIsOldEvidence(t *testing.T) {
+	inHistory(t, 1, clusterShapes[1], func(h *history) {
+		h.calm()
+		h.hangLog(h.members[len(h.members)-1])
+		h.burst()
+		const hangsFor = 1500 * time.Millisecond
+		h.pass(hangsFor)
+		st := h.status()
+		if !slices.ContainsFunc(st.Claims, func(c api.Claim) bool { return c.AgeMS >= hangsFor.Milliseconds() }) {
+			h.t.Errorf("%s: %+v", st.Health, st.Claims)
+		}
+	})
+}

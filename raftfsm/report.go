@@ -46,7 +46,7 @@ type Report struct {
 	// and if the agent has never seen the server writable. Only the measurement of outages uses it.
 	UnwritableFor time.Duration `json:"unwritable_for,omitempty"`
 	// DiskProbeAge is how long ago the last finished probe of mysqld's disk began. It is 0 if there has been none, and
-	// before release 0.5.0.
+	// before release 0.5.0. On a witness, it is how long the current write to its log has lasted.
 	DiskProbeAge time.Duration `json:"disk_probe_age,omitempty"`
 	// DiskSync is how long a sync of mysqld's disk has taken in the last seconds. It is 0 if that is not known yet, and
 	// before release 0.5.0.

@@ -40,7 +40,11 @@ func (c *claim) requireKnown(known bool, format string, args ...any) {
 func (b *statusBuilder) evidence(c *claim, m raftfsm.Member) *raftfsm.Report {
 	c.requireKnown(b.up(m.ID), "%s does not report", m.Name)
 	seen := b.Reports[m.ID]
-	c.AgeMS = max(c.AgeMS, seen.Age.Milliseconds(), b.View.Node(m.ID).ReportAge.Milliseconds())
+	age := max(seen.Age, b.View.Node(m.ID).ReportAge)
+	if m.Witness && seen.Report != nil { // a write that has not returned yet may hang
+		age += seen.Report.DiskProbeAge
+	}
+	c.AgeMS = max(c.AgeMS, age.Milliseconds())
 	if !b.up(m.ID) {
 		return nil
 	}

@@ -373,6 +373,7 @@ func (l *Log) Fill(r *raftfsm.Report) {
 		s.broken = errStalled.Error()
 		s.connected = false
 	}
+	r.DiskProbeAge = l.files.heldFor()
 	r.Mysqld = raftfsm.MysqldRunning
 	r.ServerUUID = s.uuid
 	r.ReadOnly = true

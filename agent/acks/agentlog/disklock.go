@@ -32,10 +32,15 @@ func (d *diskLock) Unlock() {
 	d.mu.Unlock()
 }
 
-func (d *diskLock) stalled() bool {
-	since := d.since.Load()
-	return since != nil && time.Since(*since) > stallAfter
+// heldFor returns how long the current operation on the files has lasted, or 0 if there is none.
+func (d *diskLock) heldFor() time.Duration {
+	if since := d.since.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
 }
+
+func (d *diskLock) stalled() bool { return d.heldFor() > stallAfter }
 
 // within runs f under the lock, and returns errStalled if that takes longer than limit.
 // If f has not begun by then, it never runs.
