@@ -34,7 +34,7 @@ func child(how string) {
 	}
 	if how == "no lab" {
 		fmt.Println()
-		select {}
+		awaitKill()
 	}
 	l, err := lab.Up(context.Background(), lab.Options{Hosts: 1, Clients: 1, Dir: dir, Mysqld: os.Getenv("HA_MYSQLD")})
 	if err != nil {
@@ -52,7 +52,13 @@ func child(how string) {
 	if how == "panic" {
 		panic("requested by the test")
 	}
-	select {}
+	awaitKill()
+}
+
+// awaitKill keeps a child alive. An empty select would end it at once as a deadlock if no other goroutine runs.
+func awaitKill() {
+	time.Sleep(10 * time.Minute)
+	os.Exit(1)
 }
 
 // A lab leaves nothing behind, however its program exits.
