@@ -113,10 +113,10 @@ func (s *Files) TakeKilledCommits() (set gtid.Set) {
 func (s *Server) startRollingBack(ctx context.Context, plan *plannedRollback) error {
 	// mysqld rolls back first, then removes the later files, and then truncates. If it dies before the last step,
 	// the log may still list transactions that are rolled back, and none that would show the server as errant.
-	marked := false // an earlier interruption is not made up for by this start
+	earlier, _ := datadir.ReadUnverified(s.cfg.DataDir)
+	wasInterrupted := earlier.Has(datadir.Truncating) // this start does not make up for that
 	if plan.spansFiles {
-		var err error
-		if marked, err = s.Files.markUnverified(datadir.Truncating, "mysqld was interrupted while it truncated its binary log"); err != nil {
+		if _, err := s.Files.markUnverified(datadir.Truncating, "mysqld was interrupted while it truncated its binary log"); err != nil {
 			return err
 		}
 	}
@@ -128,7 +128,7 @@ func (s *Server) startRollingBack(ctx context.Context, plan *plannedRollback) er
 	if err != nil {
 		return err
 	}
-	if marked {
+	if !wasInterrupted {
 		if err := datadir.Withdraw(s.cfg.DataDir, datadir.Truncating); err != nil {
 			s.log.Warn("this server's data stay marked as unverified", "err", err)
 		}

@@ -13,6 +13,7 @@ import (
 	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
@@ -113,6 +114,26 @@ func TestRollbackOnlyAtThePlannedStart(t *testing.T) {
 //ha:run mariadb=ci mariadb-11.8=release
 func TestRollbackSpansFiles(t *testing.T) {
 	n := loneMariaDB(t)
+	rollBackAcrossFiles(t, n)
+	if unverified(n) {
+		t.Error("the data are marked as unverified")
+	}
+}
+
+//ha:run mariadb=ci mariadb-11.8=release
+func TestRollbackLeavesOnlyTheEarlierDoubt(t *testing.T) {
+	n := loneMariaDB(t)
+	const earlier = "an earlier reason"
+	must(t, datadir.Distrust(n.Config.DataDir, earlier))
+	rollBackAcrossFiles(t, n)
+	if mark, _ := datadir.ReadUnverified(n.Config.DataDir); mark.String() != earlier {
+		t.Errorf("the mark says %q", mark)
+	}
+}
+
+// rollBackAcrossFiles kills a server whose waiting commits are in two binary logs, and starts it without them.
+func rollBackAcrossFiles(t *testing.T, n *mysqltest.Node) {
+	t.Helper()
 	ctx := mysqltest.Ctx(t, time.Minute)
 	n.Exec("SET GLOBAL max_binlog_size = 4096")
 	keep := stall(t, n)
@@ -131,9 +152,6 @@ func TestRollbackSpansFiles(t *testing.T) {
 	}
 	must(t, n.Start(ctx))
 	wantRows(t, n, keep, "large", "0")
-	if unverified(n) {
-		t.Error("the data are marked as unverified")
-	}
 }
 
 // KILL QUERY commits a waiting transaction. The truncation must not hide its GTID.

@@ -16,7 +16,7 @@ import (
 const dialTimeout = 2 * time.Second
 
 // Dial returns a dialer for a [Subscription]. A connection closes when its context ends. timeout limits
-// the login and the setup queries. TCP keepalives detect a dead source host even before the first event.
+// the login and the setup queries.
 func Dial(timeout time.Duration) client.Dialer {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		dial := func(ctx context.Context, addr string) (net.Conn, error) { return Connect(ctx, network, addr) }
