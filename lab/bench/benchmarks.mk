@@ -69,3 +69,25 @@ ZOOKEEPER ?= /usr/share/zookeeper/bin/zkServer.sh
 bench-peers: deps ## ha, Group Replication or Galera, and other tools under the same faults (15 minutes); option: FLAGS
 	@$(if $(on_mariadb),scripts/deps.sh bench-writes)
 	go run ./lab/bench/peers $(FLAGS) -orchestrator '$(ORCHESTRATOR)' -xenon '$(XENON)' -mysync '$(MYSYNC)' -zookeeper '$(ZOOKEEPER)'
+
+# $(call measure,NAME,VARIABLES) runs one benchmark of bench-readme, which goes on after a missed goal.
+measure = echo == $(1) $(2); $(MAKE) --no-print-directory bench-$(1) $(2) || status=1
+without_paths = ORCHESTRATOR= XENON= MYSYNC=
+# The other tools wait for their timeouts, so their results vary less.
+fast_peers = FLAGS="-rounds 9 -only '^(ha|a script)' -rest 15s"
+slow_peers = FLAGS="-rounds 3 -only 'tuned|shipped' -rest 15s"
+older_peers = FLAGS="-rounds 3 -only 'Xenon|mysync' -rest 15s"
+brief_writes = FLAGS="-rounds 4 -for 3s -kills 1 -kill-after 16s"
+brief_clients = SWITCHOVERS=50 CRASHES=20 JOBS=2
+bench-readme: ## all figures of the README, on both flavors (90 minutes, on an idle machine); options as for peers
+	@status=0; \
+	$(call measure,peers,MYSQL=8.4 $(without_paths) $(fast_peers)); \
+	$(call measure,peers,FLAVOR=mariadb $(without_paths) $(fast_peers)); \
+	$(call measure,writes,MYSQL=8.4 $(brief_writes)); \
+	$(call measure,writes,FLAVOR=mariadb $(brief_writes)); \
+	$(call measure,clients,MYSQL=8.4 $(brief_clients)); \
+	$(call measure,clients,FLAVOR=mariadb $(brief_clients)); \
+	$(call measure,peers,MYSQL=8.4 XENON= MYSYNC= $(slow_peers)); \
+	$(call measure,peers,FLAVOR=mariadb $(without_paths) $(slow_peers)); \
+	$(if $(XENON)$(MYSYNC),$(call measure,peers,MYSQL=8.0 ORCHESTRATOR= $(older_peers));) \
+	exit $$status
