@@ -7,11 +7,14 @@ import (
 	"strings"
 )
 
+// CanSwitchOver reports whether there is a script for a switchover of these servers.
+func (b *Cluster) CanSwitchOver() bool { return b.Servers[0].script == mySQL{} }
+
 // SwitchOver promotes the next server. That server catches up, and the third is repointed to it
 // in advance so that its first commit is acknowledged at once. The old primary then becomes
 // read-only, and the new one becomes writable when it has applied everything.
 func (b *Cluster) SwitchOver(ctx context.Context, old *Server) (*Server, error) {
-	if old.script != (mySQL{}) {
+	if !b.CanSwitchOver() {
 		return nil, errors.New("the switchover script is written for MySQL only")
 	}
 	var rest []*Server

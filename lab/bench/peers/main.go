@@ -355,7 +355,7 @@ func ofScript(ctx context.Context, base string) (*peer, error) {
 		return nil, err
 	}
 	primary := b.Servers[0]
-	return &peer{servers: b.Load(), close: b.Close,
+	script := &peer{servers: b.Load(), close: b.Close,
 		awaitHealthy: func(context.Context) (string, error) { return primary.Name, nil },
 		kill: func(ctx context.Context, _ string) (func() error, error) {
 			old := primary
@@ -366,11 +366,15 @@ func ofScript(ctx context.Context, base string) (*peer, error) {
 			primary = next
 			return func() error { return b.Replace(ctx, old, next) }, nil
 		},
-		switchOver: func(ctx context.Context, _ string) (func() error, error) {
+	}
+	if b.CanSwitchOver() {
+		script.switchOver = func(ctx context.Context, _ string) (func() error, error) {
 			next, err := b.SwitchOver(ctx, primary)
 			if err == nil {
 				primary = next
 			}
 			return nothing, err
-		}}, nil
+		}
+	}
+	return script, nil
 }
