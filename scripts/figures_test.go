@@ -5,7 +5,6 @@ import (
 	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 )
@@ -26,50 +25,39 @@ func TestReadmeFigures(t *testing.T) {
 		}
 		return groups
 	}
-	// span returns the lowest and the highest of some numbers.
-	span := func(found ...[]any) []any {
+	// inBoth returns a cell of the row of each flavor. skipped is the number of cells between the row's name and that cell.
+	inBoth := func(name string, skipped int) []any {
 		t.Helper()
-		var numbers []float64
-		for _, text := range slices.Concat(found...) {
-			number, err := strconv.ParseFloat(fmt.Sprint(text), 64)
-			if err != nil {
-				t.Fatal(err)
-			}
-			numbers = append(numbers, number)
-		}
-		return []any{slices.Min(numbers), slices.Max(numbers)}
+		cell := " ¦ " + name + " ¦" + strings.Repeat("…¦", skipped) + " (…)(?:, with…)? ¦"
+		return slices.Concat(find("¦ MySQL 8.4"+cell), find("¦ MariaDB 10.11"+cell))
 	}
-	// writes returns a server's ratios for two loads, in the column after so many others.
-	writes := func(server string, skipped int) []any {
+	// writes returns the ratios of both flavors for two loads, in the column after so many others.
+	writes := func(skipped int) []any {
 		t.Helper()
 		cell := "¦…¦" + strings.Repeat("…¦", skipped) + ` ([\d.]+) \(`
-		return find("¦ " + server + " ¦ `ha`, per second.*?`insert` " + cell + ".*?`sysbench` " + cell)
+		rows := " ¦ `ha`, per second.*?`insert` " + cell + ".*?`sysbench` " + cell
+		return slices.Concat(find("¦ MySQL 8.4"+rows), find("¦ MariaDB 10.11"+rows))
 	}
 	const toPeer, toXenon = 0, 1
-	const mysql, median = `(MySQL \d+\.\d+)[.\d]*`, `median ([\d.]+ m?s)`
 	for _, claim := range []struct {
 		text    string
 		figures []any
 	}{
-		{"mysqld is killed | %s%s | Writes pause for a median of %s |", find("mysqld is killed…¦…¦ " + mysql + "(…) ¦ " + median)},
-		{"overloaded | MySQL 8.4, MariaDB 10.11 | %.1f to %.1f s |",
-			span(find(`¦ MariaDB 10.11 ¦ 10 ms ¦…¦ (…) s ¦ ¦ MySQL 8.4 ¦ 1 ms ¦…¦ (…) s,…¦ ¦ MySQL 8.4 ¦ 10 ms ¦…¦ (…) s ¦`))},
-		{"Planned switchover | %s%s | %s |", find("Planned switchover…¦…¦ " + mysql + "(…) ¦ " + median)},
-		{"loses power | %s%s | %s,", find("loses power…¦…¦ " + mysql + "(…) ¦ " + median)},
-		{"or %s just after", find("a power loss takes (…), because")},
+		{"mysqld is killed | %s | %s |", inBoth("`ha`", 0)},
+		{"host freezes | %s | %s |", inBoth("`ha`", 1)},
+		{"Planned switchover | %s | %s |", inBoth("`ha`", 2)},
+		{"overloaded | %s | %s |", inBoth("10 ms", 1)},
 		{"of %[2]s clients, with simulated %[1]s syncs", find(`sustained rates with (…) syncs and (\d+) clients`)},
-		{"MariaDB 10.11 | %s and %s times the rate of Galera", writes("MariaDB 10.11", toPeer)},
-		{"MySQL 8.4 | %s and %s times the rate of Group Replication", writes("MySQL 8.4", toPeer)},
-		{"%.2f to %.2f times the rate of semi-sync", span(writes("MariaDB 10.11", toXenon), writes("MySQL 8.4", toXenon))},
-		{"deadlocks | %s |", find("¦ on " + mysql + " ¦ router")},
-		{" %[2]s errors in %[1]s switchovers", find(`errors in (\d+) switchovers ¦ (…) ¦`)},
-		{" %[2]s in %[1]s crashes", find(`errors in (\d+) crashes ¦ (…), with`)},
-		{"on %s, a killed mysqld", find("outages, here on " + mysql)},
-		{"for %s with `ha`", find("¦ `ha` ¦ ([0-9.]+ m?s) ¦")},
+		{"| %s and %s times Group Replication | %s and %s times Galera", writes(toPeer)},
+		{"do not sync | %s and %s times | %s and %s times", writes(toXenon)},
+		{"Errors in %s switchovers", find(`errors in (\d+) switchovers`)},
+		{"retry deadlocks | %s | %s |", inBoth("router", 0)},
+		{"in %s crashes | %s | %s,", slices.Concat(find(`errors in (\d+) crashes`), inBoth("router", 2))},
+		{" %s with Group Replication", find("¦ Group Replication, tuned ¦ (…) ¦")},
+		{" %s with Galera", find("¦ Galera, tuned ¦ (…) ¦")},
 		{" %s with Orchestrator", find(`¦ Orchestrator \(…¦ (…) ¦`)},
-		{" %s with Group Replication", find("¦ Group Replication, tuned…¦ (…) ¦")},
-		{"faster, in %s", find("¦ Group Replication as shipped ¦…¦…¦ (…) ¦")},
-		{"against %s", find("¦ `ha` ¦ [0-9]…¦…¦ (…) ¦")},
+		{"Group Replication took %s", find("¦ Group Replication as shipped ¦…¦…¦ (…) ¦")},
+		{"and Galera %s", find("¦ Galera as shipped ¦…¦…¦ (…) ¦")},
 	} {
 		want := fmt.Sprintf(claim.text, claim.figures...)
 		if !strings.Contains(readme, want) {

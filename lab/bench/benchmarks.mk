@@ -79,7 +79,7 @@ slow_peers = FLAGS="-rounds 3 -only 'tuned|shipped' -rest 15s"
 older_peers = FLAGS="-rounds 3 -only 'Xenon|mysync' -rest 15s"
 brief_writes = FLAGS="-rounds 4 -for 3s -kills 1 -kill-after 16s"
 brief_clients = SWITCHOVERS=50 CRASHES=20 JOBS=2
-bench-readme: ## all figures of the README, on both flavors (90 minutes, on an idle machine); options as for peers
+bench-readme: ## all figures of the README, on both flavors (75 minutes, on an idle machine); options as for peers
 	@status=0; \
 	$(call measure,peers,MYSQL=8.4 $(without_paths) $(fast_peers)); \
 	$(call measure,peers,FLAVOR=mariadb $(without_paths) $(fast_peers)); \
