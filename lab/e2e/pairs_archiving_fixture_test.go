@@ -147,7 +147,12 @@ func (a archiving) archivedMoment() time.Time {
 // restoresPresent restores the present time to a temporary server, and checks its rows.
 func (a archiving) restoresPresent(args ...string) {
 	a.Helper()
-	moment := a.archivedMoment()
+	a.restoresMoment(a.archivedMoment(), args...)
+}
+
+// restoresMoment restores a time to a temporary server, and checks its rows. It returns the command's output.
+func (a archiving) restoresMoment(moment time.Time, args ...string) string {
+	a.Helper()
 	rescue := a.prints(a.command(append([]string{"restore", "--rescue", "--until", moment.Format(time.RFC3339Nano)}, args...)...), "interrupt this command")
 	db, err := sql.Open("mysql", "root@unix("+regexp.MustCompile(` -S (\S+)`).FindStringSubmatch(rescue.output())[1]+")/")
 	a.must(err)
@@ -155,6 +160,7 @@ func (a archiving) restoresPresent(args ...string) {
 	a.hasRowsOf(db, moment)
 	a.must(rescue.cmd.Process.Signal(os.Interrupt))
 	a.exitCode(rescue)
+	return rescue.output()
 }
 
 // hasRowsOf checks that a server has all rows that were acknowledged before a moment, and none that was sent later.

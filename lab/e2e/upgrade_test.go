@@ -2,8 +2,10 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -47,11 +49,16 @@ func testUpgrade(t *testing.T, release string) {
 	if err := stage.Build(t.Context(), today, "ha"); err != nil {
 		t.Fatal(err)
 	}
+	store := t.TempDir() // removed after the agents have stopped
 	st, err := stage.Up(t.Context(), old, "127.0.68.0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	e := loaded(t, st)
+	checkSettings := func() {}
+	if release == lastRelease { // the others have no cluster-wide backups
+		checkSettings = e.keepSettings(store)
+	}
 	e.client = today
 	first := e.healthy()
 	checkRouters := func() {}
@@ -100,7 +107,35 @@ func testUpgrade(t *testing.T, release string) {
 	}
 	e.eventually(40*time.Second, "what is new in force", func() (bool, string) { return e.inForce(), "" })
 	checkRouters()
+	checkSettings()
 	e.check()
+}
+
+// keepSettings has the installed release set an option and a policy for the whole cluster, and take a backup. The function
+// that it returns checks that they still apply, and that this backup can be rolled forward to the present.
+func (e *e2e) keepSettings(store string) (check func()) {
+	e.healthy()
+	e.ha("config", "set", "mysql.options.long_query_time=7")
+	e.ha("config", "set", "max_rebuilds=3")
+	e.ha("backup", "config", "to="+store, "verify=never", "interval=1s")
+	e.eventually(3*time.Minute, "a backup", func() (bool, string) { return len(e.whole(store)) > 0, "none" })
+	oldBackup := e.whole(store)[0].Name
+	return func() {
+		st := e.healthy()
+		e.holds("@@global.long_query_time = 7", append(replicasOf(st), st.Primary)...)
+		if policy := e.ha("config", "show"); !regexp.MustCompile(`max_rebuilds\W+3\b`).MatchString(policy) {
+			e.Errorf("the policy has changed:\n%s", policy)
+		}
+		moment := mysqltest.Moment(e)
+		e.eventually(2*time.Minute, "the recovery point reaches the present", func() (bool, string) {
+			point := e.status().RecoveryPoint
+			return point != nil && point.Time != nil && point.Time.After(moment), fmt.Sprint(point)
+		})
+		restorer := archiving{e2e: e, archiver: st.Primary}
+		if said := restorer.restoresMoment(moment, store); !strings.Contains(said, oldBackup) {
+			e.Errorf("the restore did not use the backup %s", oldBackup)
+		}
+	}
 }
 
 // keepRouters starts two routers of the installed release, with sessions that must get no error. The function that it
