@@ -15,8 +15,10 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/mysqltest"
+	"ha/mysqlctl/process"
 )
 
 const enough = 30 * time.Second
@@ -208,55 +210,86 @@ func TestAdoptAfterTheAgentDied(t *testing.T) {
 	}
 }
 
+// pausedStart is a start of a node's server that waits before it runs mysqld.
+type pausedStart struct {
+	*mysqlctl.Server
+	pid    int // of the process that waits
+	result <-chan error
+	resume func()
+}
+
+// startAndPause starts a node's stopped server as another agent would. It returns when that start is about to run mysqld
+// with arguments that match a shell pattern.
+func startAndPause(ctx context.Context, t *testing.T, n *mysqltest.Node, pattern string) pausedStart {
+	t.Helper()
+	cfg := n.Config
+	cfg.Mysqld = filepath.Join(t.TempDir(), "mysqld")
+	pidFile, resumed := cfg.Mysqld+".pid", cfg.Mysqld+".resumed"
+	must(t, os.WriteFile(cfg.Mysqld, fmt.Appendf(nil, `#!/bin/bash
+case "$*" in %s)
+	echo $$ >%q
+	for _ in {1..1000}; do [ -e %q ] && break; sleep 0.1; done
+esac
+exec %q "$@"
+`, pattern, pidFile, resumed, n.Config.Mysqld), 0o755))
+	result := make(chan error, 1)
+	p := pausedStart{Server: mysqlctl.New(cfg, mysqltest.Logger(t)), result: result}
+	p.resume = func() { must(t, os.WriteFile(resumed, nil, 0o600)) }
+	t.Cleanup(func() { p.Connections.Close() })
+	go func() { result <- p.Start(ctx) }()
+	polltest.Eventually(t, enough, "the start pauses", func() bool {
+		p.pid = process.ReadPIDFile(pidFile)
+		return p.pid > 0
+	})
+	return p
+}
+
 // An unmanaged mysqld starts at the same moment and gets the locks. Ours is killed and the other adopted.
 //
 //ha:run mysql=ci mariadb=long mysql-9=release
 func TestConcurrentStartAdoptsTheOtherMysqld(t *testing.T) {
 	n := mysqltest.Start(t, 1)[0]
-	ctx := mysqltest.Ctx(t, 6*enough) // for up to ten starts
+	ctx := mysqltest.Ctx(t, 3*enough)
 	argv, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", n.Process.PID()))
 	must(t, err)
 	args := strings.Split(strings.TrimRight(string(argv), "\x00"), "\x00")
 	args = slices.DeleteFunc(args, func(a string) bool { return strings.HasPrefix(a, "--init-file=") })
-	for try := range 10 {
-		must(t, n.Kill(ctx))
-		unmanaged := exec.Command(args[0], args[1:]...)
-		unmanaged.Dir = "/"
-		unmanaged.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setsid: true}
-		must(t, unmanaged.Start())
-		first := unmanaged.Process.Pid
-		err := n.Start(ctx)
-		if err == nil { // ours came first
-			if text, _ := os.ReadFile(n.Config.PidFile); strings.TrimSpace(string(text)) != strconv.Itoa(n.Process.PID()) {
-				t.Fatalf("the server that answers is process %s, not %d", text, n.Process.PID())
-			}
-			must(t, unmanaged.Process.Kill())
-			_ = unmanaged.Wait()
-			continue
-		}
-		mustBe(t, err, mysqlctl.ErrRunning)
-		ok, err := n.Adopt(ctx)
-		for errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, os.ErrNotExist) { // it is starting yet
-			ok, err = n.Adopt(ctx)
-		}
-		if !ok || err != nil || n.Process.PID() != first {
-			t.Fatalf("Adopt = %v, %v, pid %d, want %d", ok, err, n.Process.PID(), first)
-		}
-		n.MustStatus()
-		in, _ := filepath.Glob("/proc/[0-9]*/cwd")
-		in = slices.DeleteFunc(in, func(cwd string) bool { dir, err := os.Readlink(cwd); return err != nil || dir != n.Config.DataDir })
-		must(t, n.Kill(ctx))
+	must(t, n.Kill(ctx))
+	ours := startAndPause(ctx, t, n, "*--init-file=*")
+	unmanaged := exec.Command(args[0], args[1:]...)
+	unmanaged.Dir = "/"
+	unmanaged.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setsid: true}
+	must(t, unmanaged.Start())
+	defer func() {
+		_ = unmanaged.Process.Kill()
 		_ = unmanaged.Wait()
-		if !strings.Contains(strings.ToLower(n.Log()), "unable to lock") {
-			t.Logf("attempt %d: seen before ours was started", try)
-			continue
-		}
-		if len(in) != 1 {
-			t.Errorf("one waits for the locks still: %v", in)
-		}
-		return
+	}()
+
+	mustBe(t, <-ours.result, mysqlctl.ErrRunning)
+	polltest.Eventually(t, unblocked, "ours is killed, or it would take over when the other exits", func() bool {
+		return errors.Is(syscall.Kill(ours.pid, 0), syscall.ESRCH)
+	})
+	if adopted, err := ours.Adopt(ctx); !adopted || err != nil || ours.Process.PID() != unmanaged.Process.Pid {
+		t.Errorf("Adopt = %v, %v, pid %d, want %d", adopted, err, ours.Process.PID(), unmanaged.Process.Pid)
 	}
-	t.Log("ours was never the one that waits")
+}
+
+// Another mysqld starts while the options are being read. It keeps its socket, without which no agent could fence it.
+// MariaDB has no lock file that would show who owns the socket.
+//
+//ha:run mariadb=ci mariadb-11.8=release
+func TestStartLeavesTheSocketOfAnotherMysqld(t *testing.T) {
+	n := mysqltest.Start(t, 1)[0]
+	ctx := mysqltest.Ctx(t, 3*enough)
+	must(t, n.Kill(ctx))
+	ours := startAndPause(ctx, t, n, "*")
+	must(t, n.Start(ctx))
+	ours.resume()
+
+	mustBe(t, <-ours.result, mysqlctl.ErrRunning)
+	if adopted, err := ours.Adopt(ctx); !adopted || err != nil {
+		t.Errorf("Adopt = %v, %v", adopted, err)
+	}
 }
 
 // An unmanaged mysqld starts a moment later but gets some locks first. Ours exits, and the error names
