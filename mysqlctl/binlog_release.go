@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 
@@ -19,8 +18,8 @@ import (
 // A server that lacks flavor.KeepsRelayLog would discard that log anyway, so the log and the position are removed.
 // The log's files stay if they hold unapplied transactions, of which they may be the last copy.
 func (s *Server) ReleaseRelayLog(ctx context.Context) error {
-	if s.Process.Alive() || s.Process.findRunning() != 0 {
-		return fmt.Errorf("%w: on %s", ErrRunning, s.cfg.DataDir)
+	if err := s.Process.refuseIfRunning(); err != nil {
+		return err
 	}
 	fl, err := s.Options.installed(ctx)
 	if err != nil || fl.Has(flavor.KeepsRelayLog) {
@@ -45,6 +44,9 @@ func (s *Server) ReleaseRelayLog(ctx context.Context) error {
 		return err
 	}
 	applied := s.relayLogApplied()
+	if err := s.Process.refuseIfRunning(); err != nil {
+		return err
+	}
 	if !applied { // if the agent is started again, the server must not count as the acker that has these transactions
 		if err := s.Files.forgetIdentity(); err != nil {
 			return err

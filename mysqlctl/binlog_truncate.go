@@ -100,7 +100,7 @@ func (s *Server) TruncateBinlog(ctx context.Context, keep gtid.Set) (Truncation,
 }
 
 func (s *Binlogs) truncateTail(ctx context.Context, fl flavor.Flavor, keep gtid.Set) (Truncation, error) {
-	if s.proc.Alive() || s.proc.findRunning() != 0 || s.files.dataLocked() {
+	if s.dataInUse() {
 		return Truncation{}, ErrRunning
 	}
 	if keep.IsEmpty() {
@@ -157,6 +157,8 @@ func refuseUnreadable(err error) error {
 	return fmt.Errorf("%w: %w", ErrNoTruncation, err)
 }
 
+func (s *Binlogs) dataInUse() bool { return s.proc.refuseIfRunning() != nil || s.files.dataLocked() }
+
 // dataLocked reports whether a process holds InnoDB's file lock. This also detects a mysqld in
 // another PID namespace.
 func (s *Files) dataLocked() bool {
@@ -175,6 +177,9 @@ func (s *Binlogs) truncate(name string, t binlog.Tail) (Truncation, error) {
 	saved, err := s.saveTail(t.Head, binlog.Part{File: name, Offset: t.Offset, Size: t.Size - t.Offset})
 	if err != nil {
 		return Truncation{}, err
+	}
+	if s.dataInUse() { // a mysqld that was started while the log was read commits these transactions
+		return Truncation{}, errors.Join(ErrRunning, os.Remove(saved))
 	}
 	if err := s.files.forgetIdentity(); err != nil {
 		return Truncation{}, err

@@ -60,6 +60,15 @@ func (s *Process) findRunning() int {
 	return process.Find(s.cfg.DataDir, s.cfg.PidFile, s.cfg.Socket+".lock")
 }
 
+// refuseIfRunning returns ErrRunning if a mysqld runs on the data directory. Someone may start one at any time, so a
+// caller that has prepared a change to the server's files asks again just before it makes that change.
+func (s *Process) refuseIfRunning() error {
+	if s.Alive() || s.findRunning() != 0 {
+		return fmt.Errorf("%w: on %s", ErrRunning, s.cfg.DataDir)
+	}
+	return nil
+}
+
 // removeStaleLock removes the socket's lock file unless a live mysqld owns it. mysqld would take a
 // zombie, or a process that has reused the PID, for the owner and refuse to start.
 func (s *Process) removeStaleLock() {

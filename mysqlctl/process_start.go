@@ -99,7 +99,7 @@ func (s *Server) Start(ctx context.Context) error {
 
 // start does the work of Start. With truncate, mysqld rolls back the transactions that a crash left uncommitted.
 func (s *Server) start(ctx context.Context, truncate bool) error {
-	if err := s.refuseIfRunning(); err != nil {
+	if err := s.Process.refuseIfRunning(); err != nil {
 		return err
 	}
 	if ok, err := s.Initialized(); err != nil || !ok {
@@ -116,7 +116,7 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 	if err := refuseUnmanageable(fl, userOpts); err != nil {
 		return err
 	}
-	if err := s.refuseIfRunning(); err != nil { // reading the options has taken a while
+	if err := s.Process.refuseIfRunning(); err != nil { // reading the options has taken a while
 		return err
 	}
 	s.Files.labelNewData()
@@ -154,7 +154,7 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 		return err
 	}
 	checkCutoff := s.Monitor.cutoffs.beforeStart(fl, w)
-	if err := s.refuseIfRunning(); err != nil { // the repairs would remove its socket and cut its relay log
+	if err := s.Process.refuseIfRunning(); err != nil { // the repairs would remove its socket and cut its relay log
 		_ = os.Remove(initFile)
 		return err
 	}
@@ -193,15 +193,6 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 	s.Tables.startedUntouched.Store(s.Tables.untouched(ctx))
 	info := s.Connections.lastInfo()
 	s.log.Info("mysqld started", "pid", s.Process.PID(), "server_uuid", info.UUID, "version", info.Version)
-	return nil
-}
-
-// refuseIfRunning returns ErrRunning if a mysqld runs on the data directory. Someone may start one at any time, so a start
-// asks again before it changes files.
-func (s *Server) refuseIfRunning() error {
-	if s.Process.Alive() || s.Process.findRunning() != 0 {
-		return fmt.Errorf("%w: on %s", ErrRunning, s.cfg.DataDir)
-	}
 	return nil
 }
 
