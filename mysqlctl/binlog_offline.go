@@ -107,7 +107,7 @@ func (s *Files) readBase() (gtid.Set, error) {
 // runs. It returns ErrUnreadable if the log is encrypted or damaged, or the set at the last start is unknown.
 // In that case the server must be started to learn its position.
 func (s *Files) OfflinePosition() (gtid.Set, error) {
-	if s.proc.Alive() || s.proc.findRunning() != 0 {
+	if s.proc.anyRunning() {
 		return gtid.Set{}, fmt.Errorf("read the executed GTIDs from disk: %w", ErrRunning)
 	}
 	if s.rollback.Load().valid() {
@@ -131,7 +131,7 @@ func (s *Files) OfflinePosition() (gtid.Set, error) {
 // OfflineReceived reads from the relay log the GTIDs of the complete transactions, executed or not, that the
 // stopped server has received since its replication channel was created.
 func (s *Files) OfflineReceived() (gtid.Set, error) {
-	if s.proc.Alive() || s.proc.findRunning() != 0 {
+	if s.proc.anyRunning() {
 		return gtid.Set{}, fmt.Errorf("read the received GTIDs from the relay log: %w", ErrRunning)
 	}
 	w, err := s.currentSettings()

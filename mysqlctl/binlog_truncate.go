@@ -157,11 +157,11 @@ func refuseUnreadable(err error) error {
 	return fmt.Errorf("%w: %w", ErrNoTruncation, err)
 }
 
-func (s *Binlogs) dataInUse() bool { return s.proc.refuseIfRunning() != nil || s.files.dataLocked() }
-
-// dataLocked reports whether a process holds InnoDB's file lock. This also detects a mysqld in
-// another PID namespace.
-func (s *Files) dataLocked() bool {
+// dataInUse reports whether a mysqld runs on the data directory. InnoDB's file lock also shows one in another PID namespace.
+func (s *Binlogs) dataInUse() bool {
+	if s.proc.anyRunning() {
+		return true
+	}
 	_, locked := process.DataLockedBy(s.cfg.DataDir)
 	return locked
 }

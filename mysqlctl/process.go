@@ -60,10 +60,13 @@ func (s *Process) findRunning() int {
 	return process.Find(s.cfg.DataDir, s.cfg.PidFile, s.cfg.Socket+".lock")
 }
 
+// anyRunning reports whether a mysqld runs on the data directory, whoever has started it.
+func (s *Process) anyRunning() bool { return s.Alive() || s.findRunning() != 0 }
+
 // refuseIfRunning returns ErrRunning if a mysqld runs on the data directory. Someone may start one at any time, so a
 // caller that has prepared a change to the server's files asks again just before it makes that change.
 func (s *Process) refuseIfRunning() error {
-	if s.Alive() || s.findRunning() != 0 {
+	if s.anyRunning() {
 		return fmt.Errorf("%w: on %s", ErrRunning, s.cfg.DataDir)
 	}
 	return nil

@@ -270,8 +270,10 @@ func TestConcurrentStartAdoptsTheOtherMysqld(t *testing.T) {
 		return errors.Is(syscall.Kill(ours.pid, 0), syscall.ESRCH)
 	})
 	if adopted, err := ours.Adopt(ctx); !adopted || err != nil || ours.Process.PID() != unmanaged.Process.Pid {
-		t.Errorf("Adopt = %v, %v, pid %d, want %d", adopted, err, ours.Process.PID(), unmanaged.Process.Pid)
+		t.Fatalf("Adopt = %v, %v, pid %d, want %d", adopted, err, ours.Process.PID(), unmanaged.Process.Pid)
 	}
+	_, err = ours.Monitor.Status(ctx)
+	must(t, err)
 }
 
 // Another mysqld starts while the options are being read. It keeps its socket, without which no agent could fence it.

@@ -14,7 +14,7 @@ import (
 )
 
 // startDuring runs an operation on a node's stopped server, and returns its error. While the operation reads a file, another
-// mysqld appears in the data directory. A process of that name stands for one that has not begun its crash recovery yet.
+// mysqld appears in the data directory. A process of that name imitates one that has not begun its crash recovery yet.
 func startDuring(t *testing.T, n *mysqltest.Node, file string, operation func() error) error {
 	t.Helper()
 	name := filepath.Join(n.Config.DataDir, file)
