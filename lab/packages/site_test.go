@@ -106,6 +106,11 @@ func (h *host) shows(want, script string) {
 	}))
 }
 
+func (h *host) hasMariaDB() bool {
+	_, err := h.Try("test -e /usr/sbin/mariadbd")
+	return err == nil
+}
+
 // passesDoctor excuses only the clock, which is the test machine's.
 func (h *host) passesDoctor() {
 	h.Helper()

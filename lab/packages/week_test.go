@@ -158,9 +158,14 @@ func (w *week) importDump() {
 	accounts, err := manual.Read("docs/"+installPage, "Log in and create accounts")
 	must(w.T, err)
 	w.typed(w.db[0], installPage, "ha connect", strings.ReplaceAll(accounts.Code("sql")[0], "...", "password"))
-	w.bring(w.db[1], "/root/shop.sql", "USE shop; CREATE TABLE orders (id INT PRIMARY KEY, total INT); INSERT INTO orders VALUES (1, 10), (2, 20);")
-	w.typed(w.db[1], "guides/import.md", "ha connect -- -u admin -p < shop.sql", "")
+	loader := w.db[1]
+	if loader.hasMariaDB() { // the guide says to load the dump on the primary's host
+		loader = w.db[0]
+	}
+	w.bring(loader, "/root/shop.sql", "USE shop; CREATE TABLE orders (id INT PRIMARY KEY, total INT); INSERT INTO orders VALUES (1, 10), (2, 20);")
+	w.typed(loader, "guides/import.md", "ha connect -- -u admin -p < shop.sql", "")
 	w.everywhere("30", sumOfOrders)
+	time.Sleep(6 * time.Second) // the primary's agent looks for privileged writers every 5 s
 	for _, h := range w.db {
 		h.passesDoctor()
 	}
