@@ -180,6 +180,10 @@ func shortenLog(dir string) error {
 var survivedFaults = []randomStep{
 	{"nothing", 2, nil, func(*history, *bubbleHost) {}},
 	{"reboot", 4, nil, (*history).reboot},
+	{"reboot and wait until the agent tidies its log", 2, nil, func(h *history, host *bubbleHost) {
+		h.reboot(host)
+		h.pass(10 * time.Second)
+	}},
 	{"kill mysqld", 1, hasServer, (*history).killMysqld},
 	{"kill and start the agent", 1, nil, func(h *history, host *bubbleHost) { h.killAgent(host); h.boot(host) }},
 	{"crash and start the agent", 1, nil, func(h *history, host *bubbleHost) { h.crash(host); h.boot(host) }},
