@@ -236,7 +236,12 @@ func TestPackages(t *testing.T) {
 	step(t, "mysqld's own unit", func() {
 		agent, mysqld := db1.pids()
 		db1.Write("/etc/systemd/system/mysql.service", "[Service]\nExecStart=/usr/sbin/mysqld --user=mysql --datadir=/var/lib/mysql\n")
-		db1.Exec("systemctl daemon-reload; systemctl start mysql")
+		db1.says("Operation refused", "systemctl daemon-reload; ! systemctl start mysql")
+		// Another unit may still ask for it. ConditionResult is also "no" if the condition was never checked.
+		db1.Write("/etc/systemd/system/shop.service",
+			"[Unit]\nWants=mysql.service\nAfter=mysql.service\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true\n")
+		db1.Exec("systemctl start shop")
+		db1.Exec("test $(systemctl show --value -p ConditionTimestampMonotonic mysql) -gt 0")
 		db1.says("ConditionResult=no", "systemctl show -p ConditionResult mysql")
 		if now, still := db1.pids(); now != agent || still != mysqld {
 			t.Errorf("agent %s then %s, mysqld %q then %q", agent, now, mysqld, still)
