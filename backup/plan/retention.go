@@ -94,13 +94,17 @@ func (t *tree) needed(own *branch, since, now time.Time) map[string]bool {
 		times := &timeline{end: now} // a time that is in doubt can still be restored by its GTID
 		best, reach := "", since.Add(-time.Second)
 		for _, from := range r.starts() {
-			switch s := r.span(from, times); {
+			s := r.span(from, times)
+			leadsFurther := best == "" || s.To.After(reach)
+			switch {
+			case from.Cluster != b.Cluster && !leadsFurther:
+				// Its date may stay in doubt forever, because a cluster that has ended takes no later backup.
 			case s.From.After(since):
 				needed[from.Where] = true
 				if best == "" && from.Copied.Equal(since) {
 					best = from.Where
 				}
-			case best == "" || s.To.After(reach):
+			case leadsFurther:
 				best, reach = from.Where, later(reach, s.To)
 			}
 		}
