@@ -245,6 +245,39 @@ func TestLeaseReturnsDuringARollback(t *testing.T) {
 	})
 }
 
+// An agent that was paused during the last resort may never poll a writable server again.
+func TestPausedAgentNoticesTheLastResort(t *testing.T) {
+	fence := func(b *bench) { b.n.fence.Enforce(b.t.Context(), true) }
+	for name, tc := range map[string]struct {
+		semiSync   bool
+		beforePoll func(*bench)
+		want       bool
+	}{
+		"the fence comes first": {false, fence, true},
+		"mysqld has crashed":    {false, func(b *bench) { b.md.Crash() }, true},
+		"commits still waited":  {true, fence, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(b *bench) {
+				b.up()
+				b.lead(1)
+				time.Sleep(time.Second)
+				if b.n.Report().FoundAsync {
+					b.t.Fatal("commits do not wait from the start")
+				}
+				b.co.set(func(c *coordinator) { c.err = errTest })
+				b.md.Set(func(f *nodetest.State) { f.SemiSync = tc.semiSync })
+				b.clock.jump.Add(int64(time.Minute))
+				tc.beforePoll(b)
+				time.Sleep(2 * time.Second)
+				if found := b.n.Report().FoundAsync; b.open() || found != tc.want {
+					b.t.Errorf("writable: %t, found asynchronous: %t", b.open(), found)
+				}
+			})
+		})
+	}
+}
+
 func TestWritableNodeUnderMaintenanceIsLeftAlone(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.cfg.InMaintenance = func() bool { return true }

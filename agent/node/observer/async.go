@@ -93,3 +93,21 @@ func (o *Observer) NoteUnattendedCommits() {
 		o.AssumeAsync()
 	}
 }
+
+// noticePause remembers that the agent itself has not run for a while, during which its server may have been writable.
+// Its fence may close that server before the next poll. The caller holds o.mu.
+func (o *Observer) noticePause(now time.Duration) {
+	late := now - o.due
+	if o.due != 0 && late > pausedAfter && o.seen && !o.status.ReadOnly {
+		o.unwatchedFor = late
+	}
+}
+
+// endUnwatched is called when the server has ended. No one can ask it whether it went on waiting for acknowledgements
+// while the agent was paused. The caller holds o.mu.
+func (o *Observer) endUnwatched() {
+	if o.unwatchedFor > unattendedAfter {
+		o.async.set(true)
+	}
+	o.unwatchedFor = 0
+}

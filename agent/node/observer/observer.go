@@ -142,6 +142,7 @@ type Observer struct {
 	changed        bool          // the last report contained a change, or came before busyUntil
 	busyUntil      time.Duration // shortly after the last change
 	resumed        time.Duration // when the agent itself resumed after a pause
+	unwatchedFor   time.Duration // the length of that pause, if the server was writable and has not been polled since
 
 	next  chan struct{} // closed when the next poll is done
 	ask   chan struct{}
@@ -160,6 +161,8 @@ func New(cfg Config) *Observer {
 func (o *Observer) Invalidate() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	o.noticePause(o.clock.Boottime())
+	o.endUnwatched()
 	o.run++
 	o.seen = false
 	o.err = nil
@@ -246,7 +249,8 @@ func (o *Observer) poll(ctx context.Context) {
 		return
 	}
 	o.mu.Lock()
-	run, changes := o.run, o.changes
+	o.noticePause(o.clock.Boottime())
+	run, changes, unwatched := o.run, o.changes, o.unwatchedFor > 0
 	o.mu.Unlock()
 	began, disarms, epoch := o.clock.Boottime(), o.fence.DisarmCount(), o.tokens.Now().Token.Epoch
 	st, err := o.readStatus(ctx)
@@ -281,8 +285,11 @@ func (o *Observer) poll(ctx context.Context) {
 		if o.noTx < 0 && began >= o.recount {
 			o.noTx = st.Source.NoTx
 		}
-		if began > o.recount && commitsWithoutAcks(&st) {
+		if began > o.recount && (commitsWithoutAcks(&st) || unwatched && !st.Source.On) {
 			o.async.set(true)
+		}
+		if unwatched {
+			o.unwatchedFor = 0
 		}
 	}
 	every := RefreshEvery

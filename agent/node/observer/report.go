@@ -206,6 +206,7 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 	if o.due != 0 && now-o.due > pausedAfter {
 		o.resumed = now
 	}
+	o.noticePause(now)
 	o.seq++
 	r.Seq = o.seq
 	if r.Mysqld == raftfsm.MysqldHung { // mysqld has not answered since the agent found it running
@@ -229,6 +230,9 @@ func (o *Observer) report() (raftfsm.Report, time.Duration) {
 			r.PollingFor = now - o.asked
 		}
 		stateErr = o.err
+	}
+	if r.Mysqld == raftfsm.MysqldDown {
+		o.endUnwatched()
 	}
 	if stateErr != nil && r.Mysqld != raftfsm.MysqldRunning {
 		supervisor.ReportError(&r, stateErr)
