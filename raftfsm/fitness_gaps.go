@@ -16,7 +16,8 @@ type Gap struct {
 	Node NodeID  `json:"node"`
 	Text string  `json:"text"`
 	Kind GapKind `json:"kind,omitempty"`
-	// Load identifies the SQL dump of a GapDump: the time at which the primary noticed it, in Unix milliseconds.
+	// Load is the time at which the primary noticed the cause, in Unix milliseconds. It identifies the SQL dump of a
+	// GapDump. A GapAhead has it only while it is a precaution after a crash, and no difference has been found.
 	Load int64 `json:"load,omitempty"`
 }
 
@@ -28,8 +29,11 @@ const (
 	GapTables   GapKind = ""         // the member lacks tables
 	GapDump     GapKind = "dump"     // the member may lack rows of an SQL dump that was loaded on the primary
 	GapCompared GapKind = "compared" // `ha verify --data` has found different rows, of unknown cause
-	GapAhead    GapKind = "ahead"    // the primary may have lacked rows when it was promoted
+	GapAhead    GapKind = "ahead"    // the primary may have lacked rows when it was promoted, or lost some in a crash
 )
+
+// levelPrecautions is the first level at which the state tells a precaution from a difference.
+const levelPrecautions = 5
 
 // Repair records the end of a difference that was only on one replica. Until then, that replica's binary log may lack
 // updates, and its backups may hold wrong rows.
@@ -43,6 +47,9 @@ func (g Gap) AffectsRows() bool { return g.Kind != GapTables }
 
 // differs reports whether the member's rows differ for an unknown reason, so that its binary log may lack updates.
 func (g Gap) differs() bool { return g.Kind == GapCompared || g.Kind == GapAhead }
+
+// isPrecaution reports whether the only doubt is that the primary may have lost a change in a crash. The member has that change.
+func (g Gap) isPrecaution() bool { return g.Kind == GapAhead && g.Load != 0 }
 
 // RowsDiffer reports whether the state records that a member's rows differ for an unknown reason.
 func (s *State) RowsDiffer(id NodeID) bool { return rowsDiffer(s.Gaps, id) }
@@ -67,6 +74,7 @@ func (s mutation) applyGaps(c Command) {
 	for _, g := range s.Gaps {
 		switch {
 		case !g.differs() || rowsDiffer(c.Gaps, g.Node):
+		case g.isPrecaution() && s.At(levelPrecautions): // the rows were equal
 		case g.Kind == GapCompared && s.replicaAgrees():
 			s.addRepair(Repair{Node: g.Node, At: c.At})
 		default: // the change may have been on the primary, and then no binary log has it
@@ -106,11 +114,14 @@ func (s mutation) rebaseGaps(unverified bool) {
 		s.setGaps(slices.DeleteFunc(s.Gaps, own))
 		return
 	}
+	why := " was promoted although it lacked rows, and "
+	if gap, _ := find(s.Gaps, own); gap.isPrecaution() && !unverified && s.At(levelPrecautions) {
+		why = " has replaced a primary that may have lost a change in a crash, and "
+	}
 	s.Gaps = nil
 	for _, m := range s.DataMembers() {
 		if m.ID != s.Primary && !m.Follower {
-			s.Gaps = append(s.Gaps, Gap{Node: m.ID, Kind: GapAhead,
-				Text: s.Name(s.Primary) + " was promoted although it lacked rows, and " + m.Name + " has not been compared with it yet"})
+			s.Gaps = append(s.Gaps, Gap{Node: m.ID, Kind: GapAhead, Text: s.Name(s.Primary) + why + m.Name + " has not been compared with it yet"})
 		}
 	}
 }

@@ -145,6 +145,38 @@ func TestPromotionWithoutTheRowsPutsOthersInDoubt(t *testing.T) {
 	}
 }
 
+func TestPrecautionAfterACrashBlocksNoFailover(t *testing.T) {
+	p := gapsRecorded(t, Gap{Node: "b", Kind: GapDump}, Gap{Node: "c", Kind: GapAhead, Load: 1})
+	s := &p.m.State
+	d := Decide(*s, p.v)
+	if len(d.Commit) == 0 {
+		t.Fatalf("no node is promoted: %s", d.Why)
+	}
+	p.apply(d.Commit[0])
+	if no := Defect(s, &p.v, "a"); s.Primary != "c" || !strings.Contains(no.Text, "in a crash") {
+		t.Errorf("%s was promoted, and the former primary has the defect %+v", s.Primary, no)
+	}
+}
+
+func TestEqualRowsAfterACrashSpoilNoArchive(t *testing.T) {
+	precaution, difference := Gap{Node: "b", Kind: GapAhead, Load: 1}, Gap{Node: "b", Kind: GapAhead}
+	for name, tc := range map[string]struct {
+		level int
+		gap   Gap
+		want  int64
+	}{
+		"equal":             {LevelCurrent, precaution, 0},
+		"repaired":          {LevelCurrent, difference, 20},
+		"with older agents": {levelPrecautions - 1, precaution, 20},
+	} {
+		s := State{Level: tc.level, Gaps: []Gap{tc.gap}}
+		mutation{State: &s}.applyGaps(Command{At: 20})
+		if s.UnloggedAt != tc.want {
+			t.Errorf("%s: unlogged at %d, want %d", name, s.UnloggedAt, tc.want)
+		}
+	}
+}
+
 // The primary's mysqld has crashed, and only it has some table.
 func TestCrashedPrimaryComesBeforeALastResort(t *testing.T) {
 	s, v := healthyThree(t)

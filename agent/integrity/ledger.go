@@ -77,7 +77,7 @@ func (w *Watcher) compareAfterDamage(s *raftfsm.State) {
 	case s.External == nil && s.Primary == "": // the role is not known yet
 		return
 	case s.Primary == w.cfg.Self:
-		w.suspectAll(s, raftfsm.GapDump, why)
+		w.suspectAll(s, why)
 	default:
 		if err := w.cfg.Distrust(why); err != nil {
 			w.cfg.Log.Warn("cannot mark this node's data as unverified", "why", why, "err", err)

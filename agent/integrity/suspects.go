@@ -37,6 +37,13 @@ type suspect struct {
 	Replacing string `json:"replacing,omitempty"`
 }
 
+// endPrecaution makes the gap after a crash count as a difference.
+func (x *suspect) endPrecaution() {
+	if x.Kind == raftfsm.GapAhead {
+		x.Load = 0
+	}
+}
+
 // compareTablesLoop compares the primary's table names with the replicas', periodically and before each switchover.
 func (w *Watcher) compareTablesLoop(ctx context.Context) {
 	timer := time.NewTimer(tablesEvery)
@@ -143,7 +150,10 @@ func (w *Watcher) dropStaleFindings(s *raftfsm.State) {
 	for _, x := range w.findings().Suspects {
 		if _, rebuilding := s.Rebuild(x.Node); rebuilding && x.Replacing == "" {
 			m, _ := s.Member(x.Node)
-			w.changeSuspect(x, func(x *suspect) { x.Replacing = m.ServerUUID })
+			w.changeSuspect(x, func(x *suspect) {
+				x.Replacing = m.ServerUUID
+				x.endPrecaution() // its rows will never be compared
+			})
 		}
 	}
 }
@@ -208,14 +218,21 @@ func (w *Watcher) suspectAfterDump(ctx context.Context, s *raftfsm.State) {
 	if !w.countDumps(ctx) || w.findings().Break != nil {
 		return
 	}
-	w.suspectAll(s, raftfsm.GapDump, "a dump was loaded on "+s.Name(w.cfg.Self))
+	w.suspectAll(s, "a dump was loaded on "+s.Name(w.cfg.Self))
 }
 
-// compareAfterCrash has the replicas compared if this server has kept its role after a crash that may have lost a change.
-// It waits until the role is certain, because suspects would keep a failover from choosing a replica.
+// suspectAll records that each other member may lack rows of this primary.
+func (w *Watcher) suspectAll(s *raftfsm.State, why string) {
+	all := w.newSuspects(s, raftfsm.GapDump, why)
+	w.update(func(l *ledger) { l.Suspects = all })
+}
+
+// compareAfterCrash arranges a comparison if this server has crashed as the primary and may have lost a change.
+// It waits until its role is certain, because suspects would make a failover avoid the replicas.
 func (w *Watcher) compareAfterCrash(s *raftfsm.State, r *raftfsm.Report) {
-	isPrimary := s.Primary == w.cfg.Self
-	if s.Phase != raftfsm.PhaseSettled || isPrimary && r.ReadOnly {
+	leads := s.Primary == w.cfg.Self && !r.ReadOnly
+	follows := s.Primary != w.cfg.Self && r.Replica != nil
+	if s.Phase != raftfsm.PhaseSettled || !leads && !follows {
 		return
 	}
 	lost := w.cfg.Server.CrashDoubt()
@@ -223,10 +240,10 @@ func (w *Watcher) compareAfterCrash(s *raftfsm.State, r *raftfsm.Report) {
 		return
 	}
 	var err error
-	if isPrimary { // a replica is marked as unverified instead
-		w.suspectAll(s, raftfsm.GapAhead, s.Name(w.cfg.Self)+" has crashed and may have lost "+lost)
-		w.cfg.Notify()
-		err = writeLedger(w.cfg.File, w.findings())
+	if leads {
+		err = w.suspectAfterCrash(s, lost)
+	} else {
+		err = w.cfg.Distrust("it has crashed as the primary and may have lost " + lost)
 	}
 	if err == nil {
 		err = w.cfg.Server.ForgetCrashDoubt()
@@ -236,8 +253,23 @@ func (w *Watcher) compareAfterCrash(s *raftfsm.State, r *raftfsm.Report) {
 	}
 }
 
-// suspectAll marks the other members as possibly different until their rows are compared with this primary's.
-func (w *Watcher) suspectAll(s *raftfsm.State, kind raftfsm.GapKind, why string) {
+// suspectAfterCrash has the replicas compared with this primary. One that is already in doubt keeps its graver reason.
+func (w *Watcher) suspectAfterCrash(s *raftfsm.State, lost string) error {
+	w.adoptGaps(s)
+	all := w.newSuspects(s, raftfsm.GapAhead, s.Name(w.cfg.Self)+" has crashed and may have lost "+lost)
+	w.update(func(l *ledger) {
+		for _, x := range all {
+			if !slices.ContainsFunc(l.Suspects, func(known suspect) bool { return known.Node == x.Node }) {
+				l.Suspects = append(slices.Clip(l.Suspects), x)
+			}
+		}
+	})
+	w.cfg.Notify()
+	return writeLedger(w.cfg.File, w.findings())
+}
+
+// newSuspects returns the other members as possibly different until their rows are compared with this primary's.
+func (w *Watcher) newSuspects(s *raftfsm.State, kind raftfsm.GapKind, why string) []suspect {
 	var all []suspect
 	now := time.Now().UnixMilli()
 	for _, m := range s.DataMembers() {
@@ -246,7 +278,7 @@ func (w *Watcher) suspectAll(s *raftfsm.State, kind raftfsm.GapKind, why string)
 				Text: why + ", and " + m.Name + " has not been compared with it yet"}})
 		}
 	}
-	w.update(func(l *ledger) { l.Suspects = all })
+	return all
 }
 
 // Comparison tracks a run of `ha verify --data`, so that the Watcher can use its result.
@@ -271,11 +303,14 @@ func (w *Watcher) loadedSince(loads *int64) bool {
 // ignored if a mysqldump file was being loaded at any time during the comparison.
 func (c Comparison) Found(s *raftfsm.State, id raftfsm.NodeID, difference string) {
 	w := c.w
-	known := slices.ContainsFunc(w.findings().Suspects, func(x suspect) bool { return x.Node == id })
+	suspects := w.findings().Suspects
+	known := slices.IndexFunc(suspects, func(x suspect) bool { return x.Node == id })
 	switch {
 	case difference == "" && !c.loading && w.Integrity().Loading == "" && !w.loadedSince(c.loads):
 		w.dropSuspects(func(x suspect) bool { return x.Node == id })
-	case difference != "" && !known:
+	case difference != "" && known >= 0:
+		w.changeSuspect(suspects[known], (*suspect).endPrecaution)
+	case difference != "":
 		x := suspect{Gap: raftfsm.Gap{
 			Node: id,
 			Kind: raftfsm.GapCompared,
@@ -317,6 +352,7 @@ func (w *Watcher) compareRows(ctx context.Context, x suspect) time.Duration {
 	if differs != "" {
 		w.changeSuspect(x, func(x *suspect) {
 			x.Text = m.Name + " differs from " + s.Name(w.cfg.Self) + "; first difference: " + differs
+			x.endPrecaution()
 		})
 		return retryAfterDifference
 	}

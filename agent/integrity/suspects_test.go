@@ -104,7 +104,7 @@ func (s *crashedServer) ForgetCrashDoubt() error {
 func TestReplicasAreComparedIfCrashedPrimaryKeepsItsRole(t *testing.T) {
 	for successor, wantSuspects := range map[raftfsm.NodeID]int{"a": 1, "b": 0} {
 		w := New(Config{Self: "a", File: statefile.Integrity.In(t.TempDir()).String(), Log: slog.New(slog.DiscardHandler), Notify: func() {},
-			Server: &crashedServer{doubt: "the change 0-1-7"}})
+			Server: &crashedServer{doubt: "the change 0-1-7"}, Distrust: func(string) error { return nil }})
 		s := &raftfsm.State{Primary: "a", Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}}}
 		for _, phase := range []raftfsm.Phase{raftfsm.PhaseSettled, raftfsm.PhaseRevoke} { // the first state is outdated
 			s.Phase = phase
@@ -115,11 +115,50 @@ func TestReplicasAreComparedIfCrashedPrimaryKeepsItsRole(t *testing.T) {
 		}
 		s.Primary = successor
 		s.Phase = raftfsm.PhaseSettled
-		w.compareAfterCrash(s, &raftfsm.Report{ReadOnly: successor != "a"})
+		report := &raftfsm.Report{}
+		if successor != "a" {
+			report = &raftfsm.Report{ReadOnly: true, Replica: &raftfsm.ReplicaReport{}}
+		}
+		w.compareAfterCrash(s, report)
 		restarted := New(w.cfg)
 		gaps := restarted.Integrity().Gaps
 		if len(gaps) != wantSuspects || len(gaps) > 0 && gaps[0].Kind != raftfsm.GapAhead || w.cfg.Server.CrashDoubt() != "" {
 			t.Errorf("with the primary %s: %+v", successor, gaps)
 		}
+	}
+}
+
+// After an asynchronous epoch, a former primary is started without a truncation, which is what would have marked it.
+func TestCrashedPrimaryThatBecomesAReplicaIsUnverified(t *testing.T) {
+	distrusted := false
+	w := New(Config{Self: "a", File: statefile.Integrity.In(t.TempDir()).String(), Log: slog.New(slog.DiscardHandler), Notify: func() {},
+		Server: &crashedServer{doubt: "the change 0-1-7"},
+		Distrust: func(string) error {
+			distrusted = true
+			return nil
+		}})
+	s := &raftfsm.State{Primary: "b", Phase: raftfsm.PhaseSettled, Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}}}
+	w.compareAfterCrash(s, &raftfsm.Report{ReadOnly: true, Replica: &raftfsm.ReplicaReport{}})
+	if !distrusted {
+		t.Error("the data are not marked as unverified")
+	}
+}
+
+// A failover accepts a replica with only a precaution, so none that is known to differ may have one.
+func TestDifferenceOutranksThePrecautionAfterACrash(t *testing.T) {
+	w := New(Config{Self: "a", File: statefile.Integrity.In(t.TempDir()).String(), Log: slog.New(slog.DiscardHandler), Notify: func() {},
+		Server: &crashedServer{doubt: "the change 0-1-7"}})
+	s := &raftfsm.State{Primary: "a", Epoch: 1, Phase: raftfsm.PhaseSettled, Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}, {ID: "c"}, {ID: "d"}},
+		Gaps: []raftfsm.Gap{{Node: "b", Kind: raftfsm.GapCompared}}}
+	w.compareAfterCrash(s, &raftfsm.Report{})
+	w.BeginComparison().Found(s, "c", "a row")
+	var precautions []raftfsm.NodeID
+	for _, gap := range w.Integrity().Gaps {
+		if gap.Load != 0 {
+			precautions = append(precautions, gap.Node)
+		}
+	}
+	if len(precautions) != 1 || precautions[0] != "d" {
+		t.Errorf("gaps: %+v", w.Integrity().Gaps)
 	}
 }
