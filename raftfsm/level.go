@@ -42,6 +42,8 @@ const (
 	LevelKeepsLog = 2
 	// LevelDataOptions is the level from which the primary records the options with which its data were created.
 	LevelDataOptions = 5
+	// levelRecomputed is the first level at which every agent notices a statement that can give other rows on each server.
+	levelRecomputed = 5
 	// LevelFollower is the first level at which members can be followers.
 	LevelFollower = 2
 )
@@ -71,6 +73,9 @@ func (s *State) At(level int) bool { return max(s.Level, levelFirst) >= level }
 func (s mutation) setLevel(c Command) string {
 	if s.At(c.Level) {
 		return "unchanged"
+	}
+	if !s.At(levelRecomputed) && c.Level >= levelRecomputed {
+		s.UpgradedAt = c.At
 	}
 	s.Level = c.Level
 	return ""

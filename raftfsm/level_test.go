@@ -140,3 +140,13 @@ func TestLevelIsRaised(t *testing.T) {
 		}
 	}
 }
+
+func TestUpgradeToLevel5IsDated(t *testing.T) {
+	s := State{Level: 3}
+	for _, c := range []Command{{Level: 4, At: 10}, {Level: 5, At: 20}, {Level: 6, At: 30}} {
+		mutation{State: &s}.setLevel(c)
+	}
+	if s.UpgradedAt != 20 {
+		t.Errorf("upgraded at %d", s.UpgradedAt)
+	}
+}

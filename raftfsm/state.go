@@ -197,6 +197,9 @@ type State struct {
 	// UnloggedAt is when the last dump import, GTID reset or repair of a difference that may have begun on the primary
 	// was recorded, in Unix milliseconds. Backups from before that time cannot be brought up to date from any archive.
 	UnloggedAt int64 `json:"unlogged_at,omitempty" level:"3"`
+	// UpgradedAt is when the cluster went from a lower level to level 5, in Unix milliseconds. The logs that were archived
+	// until then have no record of the statements that a restore refuses.
+	UpgradedAt int64 `json:"upgraded_at,omitempty" level:"5"`
 	// LossAt is when the last failover that may have lost data chose its primary, in Unix milliseconds. An earlier
 	// backup may have transactions that the cluster has abandoned.
 	LossAt int64 `json:"loss_at,omitempty" level:"3"`

@@ -31,8 +31,8 @@ type needs struct {
 
 // events are the last times at which something happened that calls for a new backup.
 type events struct {
-	unlogged, repaired, badLogs time.Time
-	tableVariables              string // their present values
+	unlogged, repaired, upgraded, badLogs time.Time
+	tableVariables                        string // their present values
 }
 
 // recheckEvery is how often the stores are listed although nothing has happened.
@@ -46,7 +46,7 @@ func (n *needs) find(ctx context.Context, cfg *Config, store backup.Store) []str
 	if cfg.TableVariables != nil {
 		variables = cfg.TableVariables(ctx)
 	}
-	now := events{cfg.Unlogged(), cfg.Repaired(), n.badLogs, fmt.Sprint(variables)}
+	now := events{cfg.Unlogged(), cfg.Repaired(), cfg.Upgraded(), n.badLogs, fmt.Sprint(variables)}
 	if now == n.events && time.Since(n.checked) < recheckEvery && (cfg.Stuck == nil || !cfg.Stuck()) {
 		return nil
 	}
@@ -126,6 +126,9 @@ func missingBackupReasons(all []backup.Stored, h history.History, last events) (
 	if noneSince(repaired) {
 		reasons = append(reasons,
 			"the rows of a replica differed until "+repaired.UTC().Format(time.RFC3339)+", so earlier backups and logs from that replica may be wrong")
+	}
+	if noneSince(last.upgraded) {
+		reasons = append(reasons, "the last backup is from before the upgrade, and older releases do not check that the logs after it can be replayed")
 	}
 	if noneSince(last.badLogs) {
 		reasons = append(reasons, "the restore test could not replay the logs after the last backup")

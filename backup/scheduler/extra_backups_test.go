@@ -84,8 +84,9 @@ func TestBackupWaitsForADonor(t *testing.T) {
 // After each of these events, the last backup may no longer lead to the cluster's data.
 func TestBackupAfterAnEvent(t *testing.T) {
 	for name, event := range map[string]func(*month){
-		"import": func(m *month) { m.loaded = time.Now().Add(10 * time.Minute) }, // the coordinator's clock is ahead
-		"repair": func(m *month) { m.repaired = time.Now() },                     // the donor's rows may have differed
+		"import":  func(m *month) { m.loaded = time.Now().Add(10 * time.Minute) }, // the coordinator's clock is ahead
+		"repair":  func(m *month) { m.repaired = time.Now() },                     // the donor's rows may have differed
+		"upgrade": func(m *month) { m.upgraded = time.Now() },                     // the logs may have a statement that a restore refuses
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -68,6 +68,8 @@ type Config struct {
 	Unlogged func() time.Time
 	// Repaired returns when a replica whose rows differed was last repaired, or a time long ago if that never happened.
 	Repaired func() time.Time
+	// Upgraded returns until when an older release may have archived logs, or a time long ago if none has.
+	Upgraded func() time.Time
 	// TableVariables, if set, returns the running values of the variables that shape tables, or nil if they are unknown.
 	TableVariables func(context.Context) map[string]string
 	// WithLock calls run while holding the cluster-wide backup lock.

@@ -38,6 +38,7 @@ type month struct {
 	more     gtid.Set // extra GTIDs in each backup
 	loaded   time.Time
 	repaired time.Time
+	upgraded time.Time
 	noDonor  error
 }
 
@@ -149,6 +150,7 @@ func (m *month) begin(schedules, archive string) {
 		WithLock: func(ctx context.Context, run func(context.Context) error) error { return run(ctx) }, Log: slog.New(slog.DiscardHandler),
 		Donor:    func(context.Context) error { m.mu.Lock(); defer m.mu.Unlock(); return m.noDonor },
 		Unlogged: func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.loaded },
+		Upgraded: func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.upgraded },
 		Repaired: func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return m.repaired }})
 	if archive != "" {
 		m.cfg.Archiving = func() (dir, id string) { return archive, "id" }

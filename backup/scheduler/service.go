@@ -89,6 +89,7 @@ func NewService(job Job, id raftfsm.NodeID, cluster Cluster, streams *http.Clien
 			return err
 		},
 		Unlogged: func() time.Time { return time.UnixMilli(svc.Cluster.CachedState().UnloggedAt) },
+		Upgraded: func() time.Time { return time.UnixMilli(svc.Cluster.CachedState().UpgradedAt) },
 		Repaired: func() time.Time { return lastRepair(svc.Cluster.CachedState().Repairs) }})
 	return svc
 }
