@@ -158,6 +158,10 @@ func (a *Agent) nodeConfig() node.Config {
 			servers := a.conn.Raft.Servers()
 			return len(servers) == 1 && servers[0].ID == string(env.ID)
 		},
+		Primary: func() raftfsm.NodeID {
+			s := a.conn.CachedState()
+			return s.WithReceiverAsPrimary().Primary
+		},
 		Alone: func() bool {
 			s := a.conn.CachedState()
 			data := s.DataMembers()

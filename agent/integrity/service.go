@@ -65,7 +65,7 @@ func (svc *service) Problems() (out []raftfsm.Problem) {
 		}
 		out = append(out, raftfsm.Problem{
 			Code: coded.CodeUnverified,
-			Text: "its data has not been verified against the primary, so it does not acknowledge commits: " + why,
+			Text: "its data has not been verified against the primary: " + why,
 		})
 	}
 	if svc.watcher == nil {

@@ -125,6 +125,9 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 		err = svc.noteOpen(doubted, "the comparison could not run yet: "+err.Error())
 	case len(result.Differences) > 0:
 		again = retryAfterDifference
+		if mark.Has(datadir.Copied) && mark.Difference == "" {
+			defer svc.compareAllWith(ctx, p)
+		}
 		err = svc.noteDifference(result.Differences[0])
 	case len(result.Open) > 0:
 		err = svc.noteOpen(doubted, "the comparison is incomplete: "+result.Open[0].Text)
@@ -141,6 +144,14 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 		svc.Log.Warn("cannot record the result of the comparison", "dir", dir, "err", err)
 	}
 	return again
+}
+
+// compareAllWith has every replica compared with the primary p, which records the results. It is called when a fresh copy
+// differs, because then its donor does too.
+func (svc *service) compareAllWith(ctx context.Context, p raftfsm.Member) {
+	if _, err := verify.Ask(ctx, svc.Streams, p.Address, api.AskVerify{}, func(api.VerifyNote) {}); err != nil {
+		svc.Log.Warn("this node's donor may differ from the primary too: run `ha verify --data`", "err", err)
+	}
 }
 
 func (svc *service) noteDifference(d api.Difference) error {

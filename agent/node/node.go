@@ -69,6 +69,8 @@ type Config struct {
 	Alone func() bool
 	// OnlyMember, if set, reports whether the Raft group consists of this node, so that no other can have been promoted.
 	OnlyMember func() bool
+	// Primary, if set, returns the node with which the others' data are compared.
+	Primary func() raftfsm.NodeID
 	// AwaitsLease, if set, is fence.Config.AwaitsLease.
 	AwaitsLease func() bool
 	// MayRelaxOrder, if set, is raftfsm.MayRelaxOrder for this node.
@@ -224,7 +226,7 @@ func (n *Node) wire() {
 	rebuilding := rebuild.Config{
 		Server: rebuild.Server{Recipient: recipient(&md), Files: md.Files, Replica: md.Replica},
 		Place:  n.place, Tokens: n.tokens, Supervisor: n.sup, Fence: n.fence, Clock: cfg.Clock, Log: n.log,
-		StartTimeout: cfg.StartTimeout, LastReport: n.Report, Trigger: n.Trigger, OnReplaced: n.invalidate,
+		StartTimeout: cfg.StartTimeout, LastReport: n.Report, Trigger: n.Trigger, OnReplaced: n.invalidate, Primary: cfg.Primary,
 		RunContext: func() context.Context { return n.exec.running() },
 		Stream:     cfg.Stream, AwaitArchived: cfg.AwaitArchived, NoCopy: cfg.NoCopy,
 	}

@@ -83,6 +83,7 @@ type Config struct {
 	Stream        func(ctx context.Context, o raftfsm.Order, dir string, progress func(mysqlctl.CloneProgress)) error
 	AwaitArchived func(ctx context.Context, set gtid.Set)
 	NoCopy        func() string
+	Primary       func() raftfsm.NodeID
 }
 
 // Rebuilder replaces the node's data by a copy from a donor, one rebuild at a time.
@@ -106,6 +107,7 @@ type Rebuilder struct {
 	running  bool
 	floor    gtid.Set // transactions that the copied data must contain
 	unlogged bool     // some nodes had tables that are in no binary log
+	doubt    copyDoubt
 	cancel   context.CancelCauseFunc
 	done     chan struct{}
 	swapped  chan struct{} // closed when the copied data have replaced the data directory
@@ -186,7 +188,9 @@ func (rb *Rebuilder) Begin(o raftfsm.Order) error {
 	}
 	copying, cancel := context.WithCancelCause(run)
 	done := make(chan struct{})
+	fromPrimary := rb.cfg.Primary != nil && rb.cfg.Primary() == o.Source.Node
 	rb.mu.Lock()
+	rb.doubt = copyDoubt{fromReplica: !fromPrimary}
 	rb.state = &raftfsm.RebuildReport{Index: o.Lease, Phase: raftfsm.CopyPreparing}
 	rb.floor = o.Keep
 	rb.unlogged = o.Unlogged

@@ -119,6 +119,9 @@ func (rb *Rebuilder) putInPlace(ctx context.Context, o raftfsm.Order, old xtra.R
 		old.Known = true
 	}
 	rb.passLogLocations()
+	if err := rb.passDoubt(); err != nil {
+		return err
+	}
 	if err := datadir.SavePersisted(rb.place.DataDir); err != nil {
 		return fmt.Errorf("save the persisted variables: %w", err)
 	}
@@ -263,6 +266,7 @@ func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 	if err := datadir.SavePersisted(rb.place.DataDir); err != nil { // only warn: an in-place rebuild often runs on a full disk
 		rb.log.Warn("cannot save the SET PERSIST variables: they will be lost when the rebuild deletes the data directory", "err", err)
 	}
+	rb.noteOldMark()
 	rb.log.Warn("removing this node's data to free space for an in-place rebuild", "dir", rb.place.DataDir)
 	if _, err := rb.md.Files.DropLogs(rb.place.DataDir, nil); err != nil {
 		return err
