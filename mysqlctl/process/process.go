@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -183,13 +184,20 @@ func IsServer(pid int, dataDir string) bool {
 	for _, arg := range args[:min(len(args), 8)] {
 		named = named || isMysqld(arg)
 	}
-	if !named || dataDir == "" {
-		return named
+	if !named || slices.ContainsFunc(args, servesNothing) {
+		return false
+	}
+	if dataDir == "" {
+		return true
 	}
 	cwd, err1 := os.Stat(proc + "cwd")
 	dir, err2 := os.Stat(dataDir)
 	return err1 == nil && err2 == nil && os.SameFile(cwd, dir)
 }
+
+// servesNothing reports whether an argument makes mysqld only check or print its options. It then enters the data
+// directory like a server.
+func servesNothing(arg string) bool { return arg == "--help" || arg == "--validate-config" }
 
 // isThread reports whether id belongs to a thread other than the first of its process. Threads and processes share
 // their numbers, and in a restarted container an old pid file often names a thread of the agent or the new mysqld.

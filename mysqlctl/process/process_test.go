@@ -1,6 +1,7 @@
 package process
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"runtime"
@@ -117,6 +118,26 @@ func TestThreadIsNoServer(t *testing.T) {
 	for _, thread := range threads {
 		if id, _ := strconv.Atoi(thread.Name()); IsServer(id, "") != (id == cmd.Process.Pid) {
 			t.Errorf("wrong result for thread %d of process %d", id, cmd.Process.Pid)
+		}
+	}
+}
+
+// The agent and `ha doctor` have mysqld check its options, also while the server is being restarted.
+func TestCheckOfOptionsIsNoServer(t *testing.T) {
+	for option, want := range map[string]bool{"--verbose": true, "--help": false, "--validate-config": false} {
+		cmd := exec.CommandContext(t.Context(), "/bin/sh", "-c", "echo; read line", "mariadbd", option)
+		cmd.Dir = t.TempDir()
+		_, inErr := cmd.StdinPipe()
+		out, outErr := cmd.StdoutPipe()
+		if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = cmd.Wait() })
+		if _, err := out.Read(make([]byte, 1)); err != nil {
+			t.Fatal(err)
+		}
+		if found := Find(cmd.Dir) == cmd.Process.Pid; found != want {
+			t.Errorf("with %s, the process is taken for a server: %t", option, found)
 		}
 	}
 }
