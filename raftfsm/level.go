@@ -42,8 +42,8 @@ const (
 	LevelKeepsLog = 2
 	// LevelDataOptions is the level from which the primary records the options with which its data were created.
 	LevelDataOptions = 5
-	// levelRecomputed is the first level at which every agent notices a statement that can give other rows on each server.
-	levelRecomputed = 5
+	// LevelRecomputed is the first level at which every agent notices a statement that can give other rows on each server.
+	LevelRecomputed = 5
 	// LevelFollower is the first level at which members can be followers.
 	LevelFollower = 2
 )
@@ -74,7 +74,7 @@ func (s mutation) setLevel(c Command) string {
 	if s.At(c.Level) {
 		return "unchanged"
 	}
-	if !s.At(levelRecomputed) && c.Level >= levelRecomputed {
+	if !s.At(LevelRecomputed) && c.Level >= LevelRecomputed {
 		s.UpgradedAt = c.At
 	}
 	s.Level = c.Level

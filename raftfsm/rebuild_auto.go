@@ -35,7 +35,7 @@ func (d rebuildPlanner) rebuildIfDamaged(n *NodeView, m Member) bool {
 		return false
 	}
 	gap, _ := d.gapOf(m.ID)
-	return gap.Kind == GapCompared && d.autoRebuild(m, Rebuild{Why: "crash recovery or its applier has lost a change: " + gap.Text})
+	return gap.Kind == GapCompared && d.autoRebuild(m, Rebuild{Why: "a crash or a statement has left it with other rows: " + gap.Text})
 }
 
 // rebuildDiverged rebuilds a member that can never replicate with its current data.

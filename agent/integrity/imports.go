@@ -43,7 +43,8 @@ func (w *Watcher) poll(ctx context.Context, exact bool) {
 	if err != nil {
 		w.cfg.Log.Debug("cannot read the server's GTID sets and binary log names", "err", err)
 	}
-	crashed := w.cfg.Server.DoubtsRecovery()
+	// An older agent does not know that its replica may have the same wrong rows, and would offer it as the donor.
+	crashed := w.cfg.Server.DoubtsRecovery() && s.At(raftfsm.LevelRecomputed)
 	w.mu.Lock()
 	w.watching, w.crashed = err == nil, crashed
 	w.mu.Unlock()

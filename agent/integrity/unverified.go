@@ -35,7 +35,7 @@ const backgroundShare = 0.2
 // asks after a rebuild, because the old data are deleted only once the new data are verified.
 func (svc *service) verifyLoop(ctx context.Context) {
 	pause := verifyEvery
-	for was := host.Unverified(svc.Config); awaitRetry(ctx, pause, svc.comparer.sums.Load) == nil; {
+	for was := host.Unverified(svc.Config); awaitRetry(ctx, pause, svc.comparer.sums.Load, svc.markedAt) == nil; {
 		if pause = verifyEvery; host.Unverified(svc.Config) || rebuild.AwaitsComparison(svc.Config.MySQL.DataDir) {
 			pause = svc.verifyOwn(ctx)
 		}
@@ -50,9 +50,17 @@ func (svc *service) verifyLoop(ctx context.Context) {
 	}
 }
 
+// markedAt returns when the data were last marked as unverified, or the zero time if they are not.
+func (svc *service) markedAt() time.Time {
+	mark, _ := datadir.ReadUnverified(svc.Config.MySQL.DataDir)
+	return mark.Written
+}
+
 // awaitRetry waits before the next comparison. It returns early once the primary has read this node's rows, as counted by
 // sums, because an operator who has repaired the data runs `ha verify --data`, and expects that to clear the problem.
-func awaitRetry(ctx context.Context, pause time.Duration, sums func() int64) error {
+// It also does so if the mark changes, as by a rebuild.
+func awaitRetry(ctx context.Context, pause time.Duration, sums func() int64, markedAt func() time.Time) error {
+	marked := markedAt()
 	if err := wait.Idle(ctx, verifyEvery); err != nil { // this also lets the node's own comparison end
 		return err
 	}
@@ -62,7 +70,8 @@ func awaitRetry(ctx context.Context, pause time.Duration, sums func() int64) err
 			return err
 		}
 		now := sums()
-		if now != first && now == last {
+		compared := now != first && now == last
+		if compared || !markedAt().Equal(marked) {
 			break
 		}
 		last = now

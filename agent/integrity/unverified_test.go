@@ -14,7 +14,7 @@ func TestOperatorsComparisonEndsThePause(t *testing.T) {
 		var sums atomic.Int64
 		pause := func() time.Duration {
 			began := time.Now()
-			if err := awaitRetry(t.Context(), retryAfterDifference, sums.Load); err != nil {
+			if err := awaitRetry(t.Context(), retryAfterDifference, sums.Load, func() time.Time { return time.Time{} }); err != nil {
 				t.Fatal(err)
 			}
 			return time.Since(began)
@@ -31,6 +31,25 @@ func TestOperatorsComparisonEndsThePause(t *testing.T) {
 		}()
 		if took := pause(); took < comparison || took > comparison+4*verifyEvery {
 			t.Errorf("with a comparison of %s, the pause took %s", comparison, took)
+		}
+	})
+}
+
+func TestRebuildEndsThePause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		rebuilt := began.Add(10 * time.Second)
+		markedAt := func() time.Time {
+			if time.Now().Before(rebuilt) {
+				return began
+			}
+			return rebuilt
+		}
+		if err := awaitRetry(t.Context(), retryAfterDifference, func() int64 { return 0 }, markedAt); err != nil {
+			t.Fatal(err)
+		}
+		if late := time.Since(rebuilt); late < 0 || late > 2*verifyEvery {
+			t.Errorf("the pause ended %s after the rebuild", late)
 		}
 	})
 }

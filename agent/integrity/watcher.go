@@ -119,7 +119,8 @@ func (w *Watcher) Run(ctx context.Context) {
 func (w *Watcher) Integrity() *raftfsm.Integrity {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	out := &raftfsm.Integrity{Break: w.ledger.Break, Loading: w.loading, Checked: w.checked, Epoch: w.epoch, Crashed: w.crashed}
+	out := &raftfsm.Integrity{Break: w.ledger.Break, Loading: w.loading, Checked: w.checked, Epoch: w.epoch}
+	out.Crashed = w.crashed && w.cfg.Server.DoubtsRecovery() // a rebuild may have replaced the data since the last poll
 	if w.watching {
 		purged := w.ledger.Position.Purged
 		out.Purged = &purged

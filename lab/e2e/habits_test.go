@@ -175,7 +175,7 @@ func TestFormerPrimaryThatLostAnXARowIsRebuilt(t *testing.T) {
 	e.kill(old, sandbox.KillHost)
 	e.awaitSuccessor(old)
 	e.start(old)
-	e.awaitEventText("has lost a change")
+	e.awaitEventText("has left it with other rows")
 	e.eventually(2*time.Minute, "both replicas acknowledge", func() (bool, string) {
 		st := e.status()
 		return len(st.AckSet) == 2, fmt.Sprint(st.Issues)
