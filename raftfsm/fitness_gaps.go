@@ -54,9 +54,11 @@ func (g Gap) isPrecaution() bool { return g.Kind == GapAhead && g.Load != 0 }
 // RowsDiffer reports whether the state records that a member's rows differ for an unknown reason.
 func (s *State) RowsDiffer(id NodeID) bool { return rowsDiffer(s.Gaps, id) }
 
-// MayBeAhead reports whether the state records that a member may have rows which the primary lacks.
-func (s *State) MayBeAhead(id NodeID) bool {
-	return slices.ContainsFunc(s.Gaps, func(g Gap) bool { return g.Node == id && g.Kind == GapAhead })
+// MisleadsReaders reports whether a comparison has found other rows on a replica, and another replica can take its readers.
+// If all replicas differ, the cause is probably on the primary, and they go on serving reads.
+func (s *State) MisleadsReaders(id NodeID) bool {
+	compared := slices.ContainsFunc(s.Gaps, func(g Gap) bool { return g.Node == id && g.Kind == GapCompared })
+	return compared && s.replicaAgrees()
 }
 
 func rowsDiffer(gaps []Gap, id NodeID) bool {
@@ -85,7 +87,7 @@ func (s mutation) applyGaps(c Command) {
 }
 
 // replicaAgrees reports whether some replica is not known to differ from the primary.
-func (s mutation) replicaAgrees() bool {
+func (s *State) replicaAgrees() bool {
 	return slices.ContainsFunc(s.DataMembers(), func(m Member) bool {
 		return m.ID != s.Primary && !m.Follower && !slices.ContainsFunc(s.Gaps, func(g Gap) bool { return g.Node == m.ID })
 	})

@@ -242,3 +242,20 @@ func TestReplicaThatLacksRowsAcknowledgesOnlyIfNeeded(t *testing.T) {
 		})
 	}
 }
+
+func TestReadersLeaveAReplicaThatAloneDiffers(t *testing.T) {
+	b := Gap{Node: "b", Kind: GapCompared}
+	for name, tc := range map[string]struct {
+		gaps []Gap
+		want bool
+	}{
+		"the other replica agrees": {[]Gap{b}, true},
+		"all replicas differ":      {[]Gap{b, {Node: "c", Kind: GapCompared}}, false},
+		"it is not compared yet":   {[]Gap{{Node: "b", Kind: GapAhead, Load: 1}}, false},
+	} {
+		s := State{Primary: "a", Members: []Member{{ID: "a"}, {ID: "b"}, {ID: "c"}}, Gaps: tc.gaps}
+		if got := s.MisleadsReaders("b"); got != tc.want {
+			t.Errorf("%s: %t", name, got)
+		}
+	}
+}

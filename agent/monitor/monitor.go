@@ -183,7 +183,8 @@ func dataNode(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report, open, repo
 	switch {
 	case !member:
 	case s.Primary != id:
-		out.Role, out.Away = web.RoleReplica, m.Leaving || m.Maintained() || api.RollingOf(s).Restarts(id)
+		out.Role = web.RoleReplica
+		out.Away = m.Leaving || m.Maintained() || api.RollingOf(s).Restarts(id) || s.MisleadsReaders(id)
 		out.Replicates = coordinator.Reads(s, id, r)
 		if c := r.Replica; c != nil {
 			// Keep an acker or a spare in service during a switchover, although its source changes temporarily.

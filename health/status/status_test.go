@@ -282,11 +282,11 @@ func TestStatus(t *testing.T) {
 		}, api.HealthOK, nil},
 		{"an acker whose rows differ", func(in *Input) {
 			in.State.Gaps = []raftfsm.Gap{{Node: "a2", Kind: raftfsm.GapCompared}}
-		}, api.HealthDegraded, []string{coded.CodeUnverified, coded.CodeNoFailover}},
+		}, api.HealthDegraded, []string{coded.CodeUnverified}},
 		{"it has left the ack set", func(in *Input) {
 			in.State.Gaps, in.State.Ackers = []raftfsm.Gap{{Node: "a2", Kind: raftfsm.GapCompared}}, in.State.Ackers[1:]
 			in.Reports["a1"].Report.Attached = []string{uuid3}
-		}, api.HealthOK, []string{coded.CodeUnverified, coded.CodeNotAcking}},
+		}, api.HealthDegraded, []string{coded.CodeUnverified, coded.CodeNotAcking}},
 		{"an archive that is stopped", func(in *Input) {
 			in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: "HA-ARCHIVE-GAP", Text: "it has a gap"}}
 		}, api.HealthDegraded, []string{"HA-ARCHIVE-GAP", "HA-RECOVERY-POINT"}},

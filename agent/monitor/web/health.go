@@ -26,7 +26,7 @@ type Node struct {
 	Lag        time.Duration
 	// LagLimit is the maximum replication lag for a health check that does not specify its own limit.
 	LagLimit time.Duration
-	// Away is true during maintenance, a rebuild or removal.
+	// Away is true during maintenance, a rebuild or removal, and for a replica whose rows differ from the others'.
 	Away bool
 }
 
