@@ -251,6 +251,7 @@ func rebuildStatus(c *cli.Context) error {
 		if _, err := client.Get(ctx, api.PathRebuild, &all); err != nil {
 			return err
 		}
+		text := renderRebuilds(all)
 		if c.String("node") != "" || c.Bool("follow") {
 			name, err := targetNode(c, client)
 			if err != nil {
@@ -260,12 +261,16 @@ func rebuildStatus(c *cli.Context) error {
 			if c.Bool("follow") && found && !st.Done {
 				return watchRebuild(c, client, st.Name, rebuildWatch{node: string(st.Node), request: st.Request, known: all.LastSeen, successors: true})
 			}
+			if len(all.Rebuilds) > 0 {
+				text = "no rebuild is running on this node, and none is recorded; `ha rebuild status` lists those of the others\n"
+			}
 			all.Rebuilds = []api.RebuildStatus{}
 			if found {
 				all.Rebuilds = append(all.Rebuilds, st)
+				text = renderRebuilds(all)
 			}
 		}
-		if err := printResult(c, all, renderRebuilds(all)); err != nil {
+		if err := printResult(c, all, text); err != nil {
 			return err
 		}
 		// With --follow, exit with 1 even if the rebuild had already failed before the command began.
