@@ -37,8 +37,9 @@ var (
 	// lacksRows grades a replica that has all transactions but lacks rows of tables that are in use. It is a poor
 	// acker, because a failover could not use commits that only this replica has received.
 	lacksRows = grades{UseAck: avoid, UsePromote: unfit, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
-	// uncompared grades a replica of a primary that may have lost a change in a crash. The doubt is about the primary.
-	uncompared = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
+	// uncompared grades a replica of a primary that may have lost a change in a crash. The doubt is about the primary,
+	// so the replica may replace it.
+	uncompared = grades{UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
 	// shrunk grades a replica that has lost transactions and is fetching them again.
 	shrunk = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
 	// filteredSource grades a replica of a primary that keeps some schemas out of its binary log.
@@ -116,7 +117,7 @@ func (d *judge) defect(id NodeID, use Use) (worst Refusal, g grade) {
 		h := lacksTables[use]
 		if gap.differs() && use == UseArchive {
 			h = unfit // an update that changes nothing on this replica is missing from its binary log
-		} else if gap.isPrecaution() {
+		} else if gap.IsPrecaution() {
 			h = uncompared[use]
 		} else if gap.AffectsRows() {
 			h = lacksRows[use]

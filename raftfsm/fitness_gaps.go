@@ -48,17 +48,25 @@ func (g Gap) AffectsRows() bool { return g.Kind != GapTables }
 // differs reports whether the member's rows differ for an unknown reason, so that its binary log may lack updates.
 func (g Gap) differs() bool { return g.Kind == GapCompared || g.Kind == GapAhead }
 
-// isPrecaution reports whether the only doubt is that the primary may have lost a change in a crash. The member has that change.
-func (g Gap) isPrecaution() bool { return g.Kind == GapAhead && g.Load != 0 }
+// IsPrecaution reports whether the only doubt is that the primary may have lost a change in a crash. The member has that change.
+func (g Gap) IsPrecaution() bool { return g.Kind == GapAhead && g.Load != 0 }
 
 // RowsDiffer reports whether the state records that a member's rows differ for an unknown reason.
 func (s *State) RowsDiffer(id NodeID) bool { return rowsDiffer(s.Gaps, id) }
 
+// HasGap reports whether the state records that a member may not have the primary's tables and rows.
+func (s *State) HasGap(id NodeID) bool {
+	return slices.ContainsFunc(s.Gaps, func(g Gap) bool { return g.Node == id })
+}
+
 // MisleadsReaders reports whether a comparison has found other rows on a replica, and another replica can take its readers.
-// If all replicas differ, the cause is probably on the primary, and they go on serving reads.
+// Only the ack set shows which replicas work. Without such a one, reads go on rather than fail.
 func (s *State) MisleadsReaders(id NodeID) bool {
 	compared := slices.ContainsFunc(s.Gaps, func(g Gap) bool { return g.Node == id && g.Kind == GapCompared })
-	return compared && s.replicaAgrees()
+	return compared && slices.ContainsFunc(s.DataMembers(), func(m Member) bool {
+		inService := s.IsAcker(m.ID) && !m.Leaving && !m.Maintained()
+		return inService && m.ID != s.Primary && !s.HasGap(m.ID)
+	})
 }
 
 func rowsDiffer(gaps []Gap, id NodeID) bool {
@@ -76,7 +84,7 @@ func (s mutation) applyGaps(c Command) {
 	for _, g := range s.Gaps {
 		switch {
 		case !g.differs() || rowsDiffer(c.Gaps, g.Node):
-		case g.isPrecaution() && s.At(levelPrecautions): // the rows were equal
+		case g.IsPrecaution() && s.At(levelPrecautions): // the rows were equal
 		case g.Kind == GapCompared && s.replicaAgrees():
 			s.addRepair(Repair{Node: g.Node, At: c.At})
 		default: // the change may have been on the primary, and then no binary log has it
@@ -87,9 +95,9 @@ func (s mutation) applyGaps(c Command) {
 }
 
 // replicaAgrees reports whether some replica is not known to differ from the primary.
-func (s *State) replicaAgrees() bool {
+func (s mutation) replicaAgrees() bool {
 	return slices.ContainsFunc(s.DataMembers(), func(m Member) bool {
-		return m.ID != s.Primary && !m.Follower && !slices.ContainsFunc(s.Gaps, func(g Gap) bool { return g.Node == m.ID })
+		return m.ID != s.Primary && !m.Follower && !s.HasGap(m.ID)
 	})
 }
 
@@ -116,16 +124,34 @@ func (s mutation) rebaseGaps(unverified bool) {
 		s.setGaps(slices.DeleteFunc(s.Gaps, own))
 		return
 	}
-	why := " was promoted although it lacked rows, and "
-	if gap, _ := find(s.Gaps, own); gap.isPrecaution() && !unverified && s.At(levelPrecautions) {
-		why = " has replaced a primary that may have lost a change in a crash, and "
+	if gap, _ := find(s.Gaps, own); gap.IsPrecaution() && !unverified && s.At(levelPrecautions) {
+		s.passPrecaution(gap)
+		return
 	}
 	s.Gaps = nil
 	for _, m := range s.DataMembers() {
 		if m.ID != s.Primary && !m.Follower {
-			s.Gaps = append(s.Gaps, Gap{Node: m.ID, Kind: GapAhead, Text: s.Name(s.Primary) + why + m.Name + " has not been compared with it yet"})
+			s.Gaps = append(s.Gaps, Gap{Node: m.ID, Kind: GapAhead,
+				Text: s.Name(s.Primary) + " was promoted although it lacked rows, and " + m.Name + " has not been compared with it yet"})
 		}
 	}
+}
+
+// passPrecaution is rebaseGaps for a new primary that has the change which the former one may have lost. The other replicas
+// keep their gaps. Whoever has none has the former primary's rows, and so may lack that change.
+func (s mutation) passPrecaution(own Gap) {
+	var gaps []Gap
+	for _, m := range s.DataMembers() {
+		gap, known := find(s.Gaps, func(g Gap) bool { return g.Node == m.ID })
+		if !known || !gap.AffectsRows() {
+			gap = Gap{Node: m.ID, Kind: GapDump, Load: own.Load,
+				Text: "the former primary may have lost a change in a crash, and " + m.Name + " has not been compared with " + s.Name(s.Primary) + " yet"}
+		}
+		if m.ID != s.Primary && !m.Follower {
+			gaps = append(gaps, gap)
+		}
+	}
+	s.setGaps(gaps)
 }
 
 // recordGaps records which members the primary reports as lacking data. It returns true if it added a command.

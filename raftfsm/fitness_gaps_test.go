@@ -244,18 +244,45 @@ func TestReplicaThatLacksRowsAcknowledgesOnlyIfNeeded(t *testing.T) {
 }
 
 func TestReadersLeaveAReplicaThatAloneDiffers(t *testing.T) {
-	b := Gap{Node: "b", Kind: GapCompared}
+	b, working := Gap{Node: "b", Kind: GapCompared}, []Acker{{Node: "c"}}
 	for name, tc := range map[string]struct {
-		gaps []Gap
-		want bool
+		gaps   []Gap
+		ackers []Acker
+		want   bool
 	}{
-		"the other replica agrees": {[]Gap{b}, true},
-		"all replicas differ":      {[]Gap{b, {Node: "c", Kind: GapCompared}}, false},
-		"it is not compared yet":   {[]Gap{{Node: "b", Kind: GapAhead, Load: 1}}, false},
+		"the other replica agrees":  {[]Gap{b}, working, true},
+		"the other replica is down": {[]Gap{b}, nil, false},
+		"all replicas differ":       {[]Gap{b, {Node: "c", Kind: GapCompared}}, working, false},
+		"it is not compared yet":    {[]Gap{{Node: "b", Kind: GapAhead, Load: 1}}, working, false},
 	} {
-		s := State{Primary: "a", Members: []Member{{ID: "a"}, {ID: "b"}, {ID: "c"}}, Gaps: tc.gaps}
+		s := State{Primary: "a", Members: []Member{{ID: "a"}, {ID: "b"}, {ID: "c"}}, Gaps: tc.gaps, Ackers: tc.ackers}
 		if got := s.MisleadsReaders("b"); got != tc.want {
 			t.Errorf("%s: %t", name, got)
 		}
+	}
+}
+
+// After the primary's crash every replica has a precaution, which must not hide that only one of them has a defect.
+func TestPrecautionKeepsTheOrderOfCandidates(t *testing.T) {
+	for _, code := range []string{coded.CodeSkipErrors, coded.CodeExecMode, coded.CodeRefusesWrites, coded.CodeOfflineMode} {
+		p := gapsRecorded(t, Gap{Node: "b", Kind: GapDump})
+		s := &p.m.State
+		p.v.Node("b").Report.Problems = []Problem{{Code: code}}
+		for _, s.Gaps = range [][]Gap{nil, {{Node: "b", Kind: GapAhead, Load: 1}, {Node: "c", Kind: GapAhead, Load: 1}}} {
+			if d := Decide(*s, p.v); len(d.Commit) == 0 || d.Commit[0].Primary != "c" {
+				t.Errorf("b has %s, and with %d precautions the healthy c is not promoted: %s", code, len(s.Gaps), d.Why)
+			}
+		}
+	}
+}
+
+func TestEqualRowsAfterACrashAndAFailoverSpoilNoArchive(t *testing.T) {
+	s := State{Level: LevelCurrent, Primary: "b", Members: []Member{{ID: "a"}, {ID: "b"}, {ID: "c"}},
+		Gaps: []Gap{{Node: "b", Kind: GapAhead, Load: 1}, {Node: "c", Kind: GapAhead, Load: 1}}}
+	mutation{State: &s}.rebaseGaps(false)
+	rest := slices.DeleteFunc(slices.Clone(s.Gaps), func(g Gap) bool { return g.Node == "c" })
+	mutation{State: &s}.applyGaps(Command{At: 20, Gaps: rest})
+	if s.UnloggedAt != 0 {
+		t.Errorf("c has the primary's rows, but the archive is cut at %d", s.UnloggedAt)
 	}
 }

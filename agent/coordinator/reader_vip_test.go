@@ -46,6 +46,7 @@ func TestReader(t *testing.T) {
 		}, "n3"},
 		{"or has other rows", func(s *raftfsm.State, _ map[raftfsm.NodeID]*raftfsm.NodeView) {
 			s.Gaps = []raftfsm.Gap{{Node: "n2", Kind: raftfsm.GapCompared}}
+			s.Ackers = []raftfsm.Acker{{Node: "n3"}}
 		}, "n3"},
 		{"or is to leave", func(s *raftfsm.State, _ map[raftfsm.NodeID]*raftfsm.NodeView) { s.Members[1].Leaving = true }, "n3"},
 		{"or has no such address", func(_ *raftfsm.State, v map[raftfsm.NodeID]*raftfsm.NodeView) { v["n2"].Report.VIPs = nil }, "n3"},

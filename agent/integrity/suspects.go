@@ -323,13 +323,20 @@ func (c Comparison) Found(s *raftfsm.State, id raftfsm.NodeID, difference string
 
 // compareRowsLoop compares this primary's rows with those of members that may differ after a mysqldump file was loaded.
 func (w *Watcher) compareRowsLoop(ctx context.Context) {
-	for pause := recheckEvery; wait.Idle(ctx, pause) == nil; {
-		pause = recheckEvery
+	due := map[raftfsm.NodeID]time.Time{}
+	for wait.Idle(ctx, recheckEvery) == nil {
+		later := map[raftfsm.NodeID]time.Time{} // forgets the members that are no longer in doubt
 		for _, x := range w.findings().Suspects {
-			if x.Kind != raftfsm.GapCompared {
-				pause = max(pause, w.compareRows(ctx, x))
+			switch {
+			case x.Kind == raftfsm.GapCompared:
+			case time.Now().Before(due[x.Node]):
+				later[x.Node] = due[x.Node]
+			default:
+				pause := w.compareRows(ctx, x)
+				later[x.Node] = time.Now().Add(pause)
 			}
 		}
+		due = later
 	}
 }
 

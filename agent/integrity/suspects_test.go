@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"ha/internal/statefile"
 	"ha/raftfsm"
@@ -161,4 +163,33 @@ func TestDifferenceOutranksThePrecautionAfterACrash(t *testing.T) {
 	if len(precautions) != 1 || precautions[0] != "d" {
 		t.Errorf("gaps: %+v", w.Integrity().Gaps)
 	}
+}
+
+type idleServer struct{ Server }
+
+func (idleServer) UnloggedSessions(context.Context) ([]string, error) { return nil, nil }
+
+func TestDifferenceDelaysNoOtherComparison(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := raftfsm.State{Primary: "a", Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}, {ID: "c"}}}
+		returns := time.Now().Add(recheckEvery + time.Second)
+		w := New(Config{Self: "a", Server: idleServer{}, File: statefile.Integrity.In(t.TempDir()).String(), Log: slog.New(slog.DiscardHandler),
+			State: func() (raftfsm.State, <-chan struct{}) { return s, nil },
+			CompareRows: func(_ context.Context, m raftfsm.Member) (string, error) {
+				switch {
+				case m.ID == "b":
+					return "a row", nil
+				case time.Now().Before(returns):
+					return "", ErrBehind
+				}
+				return "", nil
+			}})
+		w.suspectAll(&s, "a dump")
+		ctx, cancel := context.WithTimeout(t.Context(), retryAfterDifference/2)
+		defer cancel()
+		w.compareRowsLoop(ctx)
+		if gaps := w.Integrity().Gaps; len(gaps) != 1 || gaps[0].Node != "b" {
+			t.Errorf("gaps: %+v", gaps)
+		}
+	})
 }

@@ -128,7 +128,7 @@ func (w *Watcher) Integrity() *raftfsm.Integrity {
 	for _, id := range slices.Sorted(maps.Keys(w.tables)) {
 		if text := w.tables[id].lacks; text != "" {
 			gap := raftfsm.Gap{Node: id, Text: text}
-			if i := slices.IndexFunc(w.ledger.Suspects, func(x suspect) bool { return x.Node == id }); i >= 0 {
+			if i := slices.IndexFunc(w.ledger.Suspects, func(x suspect) bool { return x.Node == id && !x.IsPrecaution() }); i >= 0 {
 				gap.Kind, gap.Load = w.ledger.Suspects[i].Kind, w.ledger.Suspects[i].Load
 			}
 			out.Gaps = append(out.Gaps, gap)
