@@ -278,6 +278,26 @@ func TestPausedAgentNoticesTheLastResort(t *testing.T) {
 	}
 }
 
+// The host that has paused the agent is often still slow when the agent resumes.
+func TestShortPauseDoesNotHideALongOne(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		b.lead(1)
+		time.Sleep(time.Second)
+		b.co.set(func(c *coordinator) { c.err = errTest })
+		b.md.Set(func(f *nodetest.State) { f.SemiSync, f.Frozen = false, true })
+		b.clock.jump.Add(int64(time.Minute))
+		time.Sleep(400 * time.Millisecond)
+		b.clock.jump.Add(int64(time.Second))
+		time.Sleep(400 * time.Millisecond)
+		b.md.Crash()
+		time.Sleep(2 * time.Second)
+		if !b.n.Report().FoundAsync {
+			b.t.Error("the commits without acknowledgements are not reported")
+		}
+	})
+}
+
 func TestWritableNodeUnderMaintenanceIsLeftAlone(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.cfg.InMaintenance = func() bool { return true }

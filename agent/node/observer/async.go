@@ -99,7 +99,7 @@ func (o *Observer) NoteUnattendedCommits() {
 func (o *Observer) noticePause(now time.Duration) {
 	late := now - o.due
 	if o.due != 0 && late > pausedAfter && o.seen && !o.status.ReadOnly {
-		o.unwatchedFor = late
+		o.unwatchedFor = max(o.unwatchedFor, late)
 	}
 }
 
