@@ -162,6 +162,10 @@ func (a *Agent) nodeConfig() node.Config {
 			s := a.conn.CachedState()
 			return s.WithReceiverAsPrimary().Primary
 		},
+		HasGap: func() bool {
+			s := a.conn.CachedState()
+			return s.HasGap(env.ID)
+		},
 		Alone: func() bool {
 			s := a.conn.CachedState()
 			data := s.DataMembers()

@@ -71,6 +71,8 @@ type Config struct {
 	OnlyMember func() bool
 	// Primary, if set, returns the node with which the others' data are compared.
 	Primary func() raftfsm.NodeID
+	// HasGap, if set, reports whether the cluster's state says that this node may not have the primary's data.
+	HasGap func() bool
 	// AwaitsLease, if set, is fence.Config.AwaitsLease.
 	AwaitsLease func() bool
 	// MayRelaxOrder, if set, is raftfsm.MayRelaxOrder for this node.
@@ -226,7 +228,7 @@ func (n *Node) wire() {
 	rebuilding := rebuild.Config{
 		Server: rebuild.Server{Recipient: recipient(&md), Files: md.Files, Replica: md.Replica},
 		Place:  n.place, Tokens: n.tokens, Supervisor: n.sup, Fence: n.fence, Clock: cfg.Clock, Log: n.log,
-		StartTimeout: cfg.StartTimeout, LastReport: n.Report, Trigger: n.Trigger, OnReplaced: n.invalidate, Primary: cfg.Primary,
+		StartTimeout: cfg.StartTimeout, LastReport: n.Report, Trigger: n.Trigger, OnReplaced: n.invalidate, Primary: cfg.Primary, HasGap: cfg.HasGap,
 		RunContext: func() context.Context { return n.exec.running() },
 		Stream:     cfg.Stream, AwaitArchived: cfg.AwaitArchived, NoCopy: cfg.NoCopy,
 	}

@@ -16,7 +16,6 @@ import (
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
-	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -154,44 +153,6 @@ func TestRebuild(t *testing.T) {
 			t.Error("copied twice")
 		}
 	})
-}
-
-// A replica may have the same wrong rows as the data that its copy replaces.
-func TestCopyOfAReplicaIsComparedIfTheOldDataDiffered(t *testing.T) {
-	for name, tc := range map[string]struct {
-		primary           raftfsm.NodeID
-		differed, inPlace bool
-		want              bool
-	}{
-		"from a replica":   {primary: "n3", differed: true, want: true},
-		"in place":         {primary: "n3", differed: true, inPlace: true, want: true},
-		"from the primary": {primary: source("n2").Node, differed: true},
-		"another cause":    {primary: "n3"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inBubble(t, func(b *bench) {
-				b.cfg.Primary = func() raftfsm.NodeID { return tc.primary }
-				scratch := nodetest.New(b.t)
-				b.cfg.Scratch = func(string) *mysqld.Server { return nodetest.Parts(scratch) }
-				b.oldData()
-				b.up()
-				if tc.differed {
-					if err := datadir.NoteDifference(b.md.Dir, "a row"); err != nil {
-						b.t.Fatal(err)
-					}
-				}
-				o := rebuildOrder(1, 19)
-				o.InPlace = tc.inPlace
-				b.mustOrder(o)
-				if r := b.ended(19); !r.Done {
-					b.t.Fatalf("%+v", r)
-				}
-				if mark, marked := datadir.ReadUnverified(b.md.Dir); marked != tc.want || mark.Difference != "" {
-					b.t.Errorf("the copy is marked: %t, with %+v", marked, mark)
-				}
-			})
-		})
-	}
 }
 
 // The account of a new member may come to the donor a moment after the order.

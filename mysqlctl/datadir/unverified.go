@@ -27,7 +27,7 @@ const (
 	Skipped       Kind = "skipped"        // an operator has made the replica skip transactions
 	PartlyApplied Kind = "partly_applied" // the applier was cut off in a change that it cannot roll back
 	Unrecorded    Kind = "unrecorded"     // a change may have been applied without its GTID
-	Copied        Kind = "copied"         // the data replace some that differed, and come from a replica that may differ too
+	Copied        Kind = "copied"         // the data replace some that were in doubt, and come from a replica
 	Truncating    Kind = "truncating"     // mysqld is truncating its binary log, or was interrupted in that
 )
 

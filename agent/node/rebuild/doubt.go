@@ -1,33 +1,40 @@
-// This file has a copy compared if the cause of its rebuild may apply to the donor too.
+// This file keeps a doubt about a node's data alive through its rebuild.
+//
+// Only a comparison or a copy of the primary ends a doubt. Whatever may have made one replica differ, such as a statement
+// or a write without the binary log, may have done the same to the replica that it is rebuilt from.
 
 package rebuild
 
 import "ha/mysqlctl/datadir"
 
-// copyDoubt says whether a copy may have the wrong rows that it is to replace. Whatever made one replica differ from the
-// primary, such as a statement or a write without the binary log, may have done the same to the others.
-type copyDoubt struct {
-	fromReplica bool // the donor is not the primary
-	differed    bool // the old data were found to differ, or were such a copy themselves
-}
-
-// noteOldMark reads the mark of the old data, before they are replaced or removed.
-func (rb *Rebuilder) noteOldMark() copyDoubt {
-	mark, _ := datadir.ReadUnverified(rb.place.DataDir)
+// noteDoubt remembers whether the old data are in doubt, here or in the cluster's state, and returns that. Call it before
+// they are replaced or removed. The doubt outlives a rebuild that fails, which may have removed the mark.
+func (rb *Rebuilder) noteDoubt() bool {
+	_, marked := datadir.ReadUnverified(rb.place.DataDir)
+	hasGap := rb.cfg.HasGap != nil && rb.cfg.HasGap()
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
-	if mark.Difference != "" || mark.Has(datadir.Copied) {
-		rb.doubt.differed = true
-	}
-	return rb.doubt
+	rb.doubted = rb.doubted || marked || hasGap
+	return rb.doubted
 }
 
-// passDoubt marks the copy as unverified, if it is in doubt.
+// passDoubt marks a replica's copy as unverified if the old data are in doubt.
 func (rb *Rebuilder) passDoubt() error {
-	if doubt := rb.noteOldMark(); !doubt.differed || !doubt.fromReplica {
+	doubted := rb.noteDoubt()
+	rb.mu.Lock()
+	fromPrimary := rb.fromPrimary
+	rb.mu.Unlock()
+	if !doubted || fromPrimary {
 		return nil
 	}
-	const why = "its old data differed from the primary's, and the replica that it was rebuilt from may differ too"
+	const why = "its old data were in doubt, and the replica that it was rebuilt from may have the same rows"
 	_, err := datadir.MarkUnverified(rb.place.WorkDir(".new"), datadir.Copied, why)
 	return err
+}
+
+// forgetDoubt is called once the copy is in use.
+func (rb *Rebuilder) forgetDoubt() {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	rb.doubted = false
 }

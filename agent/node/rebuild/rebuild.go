@@ -84,6 +84,7 @@ type Config struct {
 	AwaitArchived func(ctx context.Context, set gtid.Set)
 	NoCopy        func() string
 	Primary       func() raftfsm.NodeID
+	HasGap        func() bool
 }
 
 // Rebuilder replaces the node's data by a copy from a donor, one rebuild at a time.
@@ -107,10 +108,12 @@ type Rebuilder struct {
 	running  bool
 	floor    gtid.Set // transactions that the copied data must contain
 	unlogged bool     // some nodes had tables that are in no binary log
-	doubt    copyDoubt
 	cancel   context.CancelCauseFunc
 	done     chan struct{}
 	swapped  chan struct{} // closed when the copied data have replaced the data directory
+
+	fromPrimary bool // the donor is the primary
+	doubted     bool // see noteDoubt
 }
 
 // New returns an idle rebuilder.
@@ -190,7 +193,7 @@ func (rb *Rebuilder) Begin(o raftfsm.Order) error {
 	done := make(chan struct{})
 	fromPrimary := rb.cfg.Primary != nil && rb.cfg.Primary() == o.Source.Node
 	rb.mu.Lock()
-	rb.doubt = copyDoubt{fromReplica: !fromPrimary}
+	rb.fromPrimary = fromPrimary
 	rb.state = &raftfsm.RebuildReport{Index: o.Lease, Phase: raftfsm.CopyPreparing}
 	rb.floor = o.Keep
 	rb.unlogged = o.Unlogged

@@ -199,9 +199,10 @@ func (rb *Rebuilder) startCopy(ctx context.Context, o raftfsm.Order, floor gtid.
 		return ctx.Err()
 	}
 	if err != nil {
-		err = errors.Join(err, rb.rollBack(o))
+		return errors.Join(err, rb.rollBack(o))
 	}
-	return err
+	rb.forgetDoubt()
+	return nil
 }
 
 // verifyCopy returns an error if mysqld, now running on the copied data, lacks any transaction in floor.
@@ -266,7 +267,7 @@ func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 	if err := datadir.SavePersisted(rb.place.DataDir); err != nil { // only warn: an in-place rebuild often runs on a full disk
 		rb.log.Warn("cannot save the SET PERSIST variables: they will be lost when the rebuild deletes the data directory", "err", err)
 	}
-	rb.noteOldMark()
+	rb.noteDoubt()
 	rb.log.Warn("removing this node's data to free space for an in-place rebuild", "dir", rb.place.DataDir)
 	if _, err := rb.md.Files.DropLogs(rb.place.DataDir, nil); err != nil {
 		return err

@@ -1,0 +1,119 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"sync/atomic"
+	"testing"
+
+	"ha/agent/node/mysqld"
+	"ha/agent/node/nodetest"
+	"ha/mysqlctl/datadir"
+	"ha/raftfsm"
+)
+
+// Doubts of all kinds, comparisons and rebuilds follow each other at random. Only a comparison or a copy of the primary ends a doubt.
+func TestDoubtOutlivesTheCopyOfAReplica(t *testing.T) {
+	for seed := range uint64(30) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			inBubble(t, func(b *bench) {
+				w := newDoubtWorld(b, seed)
+				for lease := uint64(1); lease <= 8; lease++ {
+					w.changeDoubt()
+					w.rebuild(lease)
+				}
+			})
+		})
+	}
+}
+
+type doubtWorld struct {
+	b      *bench
+	random *rand.Rand
+	// inDoubt is what the test expects. unfinished is true from a failed rebuild until the next that succeeds.
+	inDoubt, unfinished bool
+
+	gap, fromPrimary, copyFails atomic.Bool
+}
+
+func newDoubtWorld(b *bench, seed uint64) *doubtWorld {
+	w := &doubtWorld{b: b, random: rand.New(rand.NewPCG(seed, 0))}
+	clone := func(f *nodetest.State) {
+		f.OnClone = func(_ context.Context, dir string) error {
+			if w.copyFails.Load() {
+				return errTest
+			}
+			return nodetest.CloneFiles(dir)
+		}
+	}
+	b.cfg.HasGap = w.gap.Load
+	b.cfg.Primary = func() raftfsm.NodeID {
+		if w.fromPrimary.Load() {
+			return source("n2").Node
+		}
+		return "n3"
+	}
+	b.cfg.Scratch = func(string) *mysqld.Server {
+		scratch := nodetest.New(b.t)
+		scratch.Set(clone)
+		return nodetest.Parts(scratch)
+	}
+	b.oldData()
+	b.up()
+	b.md.Set(clone)
+	return w
+}
+
+func (w *doubtWorld) changeDoubt() {
+	if w.unfinished { // the node may have no data
+		return
+	}
+	dir := w.b.md.Dir
+	var err error
+	kind := w.random.IntN(6)
+	switch kind {
+	case 0:
+		err = datadir.Distrust(dir, "a crash")
+	case 1:
+		err = datadir.NoteDifference(dir, "a row")
+	case 2: // an operator's comparison is recorded only in the cluster's state
+		w.gap.Store(true)
+	default: // a comparison finds equal rows
+		mark, _ := datadir.ReadUnverified(dir)
+		err = datadir.Trust(dir, mark)
+	}
+	w.inDoubt = kind <= 2
+	if err != nil {
+		w.b.t.Fatal(err)
+	}
+}
+
+func (w *doubtWorld) rebuild(lease uint64) {
+	b := w.b
+	w.fromPrimary.Store(w.random.IntN(3) == 0)
+	w.copyFails.Store(w.random.IntN(4) == 0)
+	o := rebuildOrder(1, lease)
+	if lease > 1 {
+		o.Token = b.next()
+	}
+	o.InPlace = w.random.IntN(2) == 0
+	b.mustOrder(o)
+	r := b.ended(lease)
+	w.unfinished = !r.Done
+	if w.unfinished != w.copyFails.Load() {
+		b.t.Fatalf("rebuild %d: %+v", lease, r)
+	}
+	if w.unfinished {
+		return
+	}
+	w.gap.Store(false) // the primary forgets a member's gap once that member has other data
+	w.inDoubt = w.inDoubt && !w.fromPrimary.Load()
+	if mark, marked := datadir.ReadUnverified(b.md.Dir); marked != w.inDoubt || mark.Difference != "" {
+		b.t.Fatalf("after rebuild %d (in place: %t), the copy is marked: %t, with %+v", lease, o.InPlace, marked, mark)
+	}
+	if err := os.RemoveAll(b.n.place.Old()); err != nil { // too many old data would block the next rebuild
+		b.t.Fatal(err)
+	}
+}
