@@ -156,6 +156,17 @@ func TestRestartedAgentChecksRotatedLogs(t *testing.T) {
 	}
 }
 
+// A rebuild replaces the data directory, whose binary log often has the same name as the old one.
+func TestProgressIsSavedAgainAfterARebuild(t *testing.T) {
+	s := newServer(t, "", "0-1-1=a", "0-1-1", 1)
+	c, record := New(s, s.dir), statefile.LogChecked.In(s.dir).String()
+	for range 2 {
+		must(t, c.Check(t.Context()))
+		must(t, c.Save(t.Context()))
+		must(t, os.Remove(record))
+	}
+}
+
 func TestDamagedMismatchStillCounts(t *testing.T) {
 	s := newServer(t, "", "0-1-1=a", "0-1-1", 1)
 	must(t, statefile.Mismatched.In(s.dir).Write(nil))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 
+	"ha/internal/fsutil"
 	"ha/internal/statefile"
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
@@ -80,13 +81,14 @@ func (c *Checker) loadProgress() {
 	c.scan.reported, _ = gtid.Parse(saved.Reported) // without it, the statements are reported again
 }
 
-// Save records how far the logs were checked, if that has changed by more than an offset.
+// Save records how far the logs were checked, if that has changed by more than an offset, or a rebuild has removed the record.
 func (c *Checker) Save(ctx context.Context) error {
+	missing := !fsutil.MayExist(c.progress.String())
 	var now progress
 	var changed bool
 	err := c.locked(ctx, func() error {
 		now = progress{File: c.scan.file, Ordered: c.ordered, Reported: c.scan.reported.String()}
-		changed = now != c.saved && c.scan.found == (findings{})
+		changed = (now != c.saved || missing) && c.scan.found == (findings{})
 		if changed {
 			c.saved = now // after a failed write, more is checked again
 		}
