@@ -52,6 +52,7 @@ func newE2E(t *testing.T, base string) *e2e {
 // up starts three data nodes, or the layout in HA_LAYOUT, which make suite NAME=faults sets.
 func up(t *testing.T, binary, base string) *stage.Stage {
 	t.Helper()
+	t.TempDir() // the first call arranges the removal of all, which must follow the end of the agents that write there
 	o := sandbox.Options{Base: base, Witnesses: -1}
 	layout := os.Getenv("HA_LAYOUT")
 	if strings.Contains(layout, "witness") {
