@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"ha/agent/component"
 	"ha/api"
@@ -25,6 +26,8 @@ type service struct {
 	admin    *mysqlctl.Server // likewise
 
 	comparedReaders map[raftfsm.NodeID]bool // see compareReaders
+	// differedFrom is the primary of this node's last comparison, if that has found a difference.
+	differedFrom atomic.Pointer[raftfsm.NodeID]
 }
 
 // NewService returns the component that watches this node's data, or nil for a witness. admin is nil in tests that
@@ -87,6 +90,9 @@ func (svc *service) FillReport(r *raftfsm.Report) {
 		return
 	}
 	r.Integrity = svc.watcher.Integrity()
+	if r.Integrity.Crashed { // this causes a rebuild, for which a difference from a former primary is no reason
+		r.Integrity.Crashed = svc.differsFrom(svc.Cluster.CachedState().Primary)
+	}
 	if found := svc.watcher.Differences(); len(found) > 0 {
 		r.Engines = append(slices.Clip(r.Engines), raftfsm.EngineReport{Engine: raftfsm.EngineReplay, Unavailable: strings.Join(found, "; ")})
 	}

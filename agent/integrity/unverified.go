@@ -35,7 +35,7 @@ const backgroundShare = 0.2
 // asks after a rebuild, because the old data are deleted only once the new data are verified.
 func (svc *service) verifyLoop(ctx context.Context) {
 	pause := verifyEvery
-	for was := host.Unverified(svc.Config); awaitRetry(ctx, pause, svc.comparer.sums.Load, svc.markedAt) == nil; {
+	for was := host.Unverified(svc.Config); awaitRetry(ctx, pause, svc.comparer.sums.Load, svc.question) == nil; {
 		if pause = verifyEvery; host.Unverified(svc.Config) || rebuild.AwaitsComparison(svc.Config.MySQL.DataDir) {
 			pause = svc.verifyOwn(ctx)
 		}
@@ -50,17 +50,28 @@ func (svc *service) verifyLoop(ctx context.Context) {
 	}
 }
 
-// markedAt returns when the data were last marked as unverified, or the zero time if they are not.
-func (svc *service) markedAt() time.Time {
+// question is what a comparison answers. Another mark or another primary makes that answer outdated.
+type question struct {
+	markedAt int64 // in Unix nanoseconds
+	primary  raftfsm.NodeID
+}
+
+func (svc *service) question() question {
 	mark, _ := datadir.ReadUnverified(svc.Config.MySQL.DataDir)
-	return mark.Written
+	return question{mark.Written.UnixNano(), svc.Cluster.CachedState().Primary}
+}
+
+// differsFrom reports whether this agent's last comparison was with the given primary, and has found a difference.
+func (svc *service) differsFrom(primary raftfsm.NodeID) bool {
+	last := svc.differedFrom.Load()
+	return last != nil && *last == primary
 }
 
 // awaitRetry waits before the next comparison. It returns early once the primary has read this node's rows, as counted by
 // sums, because an operator who has repaired the data runs `ha verify --data`, and expects that to clear the problem.
-// It also does so if the mark changes, as by a rebuild.
-func awaitRetry(ctx context.Context, pause time.Duration, sums func() int64, markedAt func() time.Time) error {
-	marked := markedAt()
+// It also does so if the question changes, as by a rebuild or a failover.
+func awaitRetry(ctx context.Context, pause time.Duration, sums func() int64, current func() question) error {
+	asked := current()
 	if err := wait.Idle(ctx, verifyEvery); err != nil { // this also lets the node's own comparison end
 		return err
 	}
@@ -71,7 +82,7 @@ func awaitRetry(ctx context.Context, pause time.Duration, sums func() int64, mar
 		}
 		now := sums()
 		compared := now != first && now == last
-		if compared || !markedAt().Equal(marked) {
+		if compared || current() != asked {
 			break
 		}
 		last = now
@@ -134,6 +145,7 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 		err = svc.noteOpen(doubted, "the comparison could not run yet: "+err.Error())
 	case len(result.Differences) > 0:
 		again = retryAfterDifference
+		svc.differedFrom.Store(&p.ID)
 		if mark.Has(datadir.Copied) && mark.Difference == "" {
 			defer svc.compareAllWith(ctx, p)
 		}
@@ -144,6 +156,10 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 		err = svc.noteOpen(doubted, "its rows are equal, but "+purgeErr.Error())
 	default:
 		svc.Log.Info("this node's data matches the primary's", "rows", result.Rows, "took", time.Since(began).Round(time.Millisecond))
+		former := svc.differedFrom.Swap(nil)
+		if former != nil && *former != p.ID && mark.Difference != "" {
+			defer svc.compareAllWith(ctx, p)
+		}
 		err = datadir.Trust(dir, mark)
 		if rebuild.AwaitsComparison(dir) {
 			err = errors.Join(err, xtra.Place{DataDir: dir}.SetCompared())
@@ -155,11 +171,11 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 	return again
 }
 
-// compareAllWith has every replica compared with the primary p, which records the results. It is called when a fresh copy
-// differs, because then its donor does too.
+// compareAllWith has every replica compared with the primary p, which records the results. It is called when this node's
+// result shows that another may differ: the donor of a copy that differs, or the former primary that these rows differed from.
 func (svc *service) compareAllWith(ctx context.Context, p raftfsm.Member) {
 	if _, err := verify.Ask(ctx, svc.Streams, p.Address, api.AskVerify{}, func(api.VerifyNote) {}); err != nil {
-		svc.Log.Warn("this node's donor may differ from the primary too: run `ha verify --data`", "err", err)
+		svc.Log.Warn("another replica may differ from the primary: run `ha verify --data`", "err", err)
 	}
 }
 

@@ -14,7 +14,7 @@ func TestOperatorsComparisonEndsThePause(t *testing.T) {
 		var sums atomic.Int64
 		pause := func() time.Duration {
 			began := time.Now()
-			if err := awaitRetry(t.Context(), retryAfterDifference, sums.Load, func() time.Time { return time.Time{} }); err != nil {
+			if err := awaitRetry(t.Context(), retryAfterDifference, sums.Load, func() question { return question{} }); err != nil {
 				t.Fatal(err)
 			}
 			return time.Since(began)
@@ -35,23 +35,24 @@ func TestOperatorsComparisonEndsThePause(t *testing.T) {
 	})
 }
 
-func TestRebuildEndsThePause(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		began := time.Now()
-		rebuilt := began.Add(10 * time.Second)
-		markedAt := func() time.Time {
-			if time.Now().Before(rebuilt) {
-				return began
+func TestRebuildOrFailoverEndsThePause(t *testing.T) {
+	for name, next := range map[string]question{"rebuild": {markedAt: 1}, "failover": {primary: "b"}} {
+		synctest.Test(t, func(t *testing.T) {
+			changes := time.Now().Add(10 * time.Second)
+			current := func() question {
+				if time.Now().Before(changes) {
+					return question{}
+				}
+				return next
 			}
-			return rebuilt
-		}
-		if err := awaitRetry(t.Context(), retryAfterDifference, func() int64 { return 0 }, markedAt); err != nil {
-			t.Fatal(err)
-		}
-		if late := time.Since(rebuilt); late < 0 || late > 2*verifyEvery {
-			t.Errorf("the pause ended %s after the rebuild", late)
-		}
-	})
+			if err := awaitRetry(t.Context(), retryAfterDifference, func() int64 { return 0 }, current); err != nil {
+				t.Fatal(err)
+			}
+			if late := time.Since(changes); late < 0 || late > 2*verifyEvery {
+				t.Errorf("the pause ended %s after the %s", late, name)
+			}
+		})
+	}
 }
 
 func TestEqualToSource(t *testing.T) {
