@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ha/api"
+	"ha/internal/coded"
 	"ha/raftfsm"
 )
 
@@ -116,6 +117,10 @@ func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raft
 		st.OK = false
 		st.Err = "it was rebuilt but does not replicate: " + doing
 		st.Holds = "the copy is in place"
+	case s.RowsDiffer(r.Recipient):
+		st.OK = false
+		st.Err = "it was rebuilt, but its rows still differ from the primary's; rebuild it with --from " + s.Name(s.Primary)
+		st.Holds = "the copy is in place"
 	}
 }
 
@@ -151,6 +156,8 @@ func replicationState(r *raftfsm.Report, s *raftfsm.State) (doing string, stoppe
 		return r.Replica.SQLError, true, false
 	case !Replicates(r.Replica):
 		return channelStopped, true, false
+	case raftfsm.HasProblem(r, coded.CodeUnverified):
+		return "its data are being compared with the primary's", false, r.Replica.Lag > s.Policy.MaxAckerLag
 	}
 	return "it is catching up", false, r.Replica.Lag > s.Policy.MaxAckerLag
 }

@@ -32,6 +32,7 @@ func TestRebuildResult(t *testing.T) {
 		"cannot apply":   {raftfsm.RebuildResult{OK: true}, &raftfsm.ReplicaReport{IORunning: true, SQLError: "1062 dup"}, false, 2 * rejoinTimeout, api.PhaseDone, false, "does not replicate: 1062 dup"},
 		"no channel":     {raftfsm.RebuildResult{OK: true}, nil, false, 2 * rejoinTimeout, api.PhaseDone, false, "does not replicate"},
 		"mysqld is down": {raftfsm.RebuildResult{OK: true}, &good, true, 2 * rejoinTimeout, api.PhaseDone, false, "its mysqld does not run"},
+		"other rows":     {raftfsm.RebuildResult{OK: true}, &good, false, 2 * rejoinTimeout, api.PhaseDone, false, "still differ"},
 		"history":        {raftfsm.RebuildResult{OK: true}, nil, true, 2 * catchUpTimeout, api.PhaseDone, true, ""},
 		"failed":         {raftfsm.RebuildResult{Err: "no room"}, &good, false, 0, api.PhaseDone, false, "no room it has its old data"},
 		"in place":       {raftfsm.RebuildResult{Err: "no way", InPlace: true}, &good, false, 0, api.PhaseDone, false, "no way its old data may have been deleted"},
@@ -40,6 +41,9 @@ func TestRebuildResult(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			tc.rebuilt.Recipient, tc.rebuilt.At = "b", at.UnixMilli()
 			s := raftfsm.State{Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b"}}, Policy: raftfsm.DefaultPolicy(), Primary: "a", RebuildResults: []raftfsm.RebuildResult{tc.rebuilt}}
+			if name == "other rows" {
+				s.Gaps = []raftfsm.Gap{{Node: "b", Kind: raftfsm.GapCompared}}
+			}
 			r := &raftfsm.Report{Mysqld: raftfsm.MysqldRunning, Replica: tc.replica}
 			if tc.down {
 				r.Mysqld = raftfsm.MysqldDown
