@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"ha/api"
+	"ha/health/status"
 	"ha/health/verify"
 	"ha/internal/coded"
 )
@@ -133,7 +134,7 @@ func renderVerified(r *api.VerifyResult) string {
 	verdict := "equal"
 	switch {
 	case len(r.Differences) > 0:
-		verdict = fmt.Sprintf("%d differences", len(r.Differences))
+		verdict = status.Plural(len(r.Differences), "difference", "differences")
 	case len(r.Open) > 0:
 		verdict = "some objects could not be compared"
 	}
