@@ -106,6 +106,9 @@ func testUpgrade(t *testing.T, release string) {
 		exchange(n, today, "upgrading")
 	}
 	e.eventually(40*time.Second, "what is new in force", func() (bool, string) { return e.inForce(), "" })
+	if release == lastRelease {
+		e.eventually(3*time.Minute, "an extra backup after the upgrade", func() (bool, string) { return len(e.whole(store)) > 1, "none" })
+	}
 	checkRouters()
 	checkSettings()
 	e.check()
@@ -132,7 +135,7 @@ func (e *e2e) keepSettings(store string) (check func()) {
 			return point != nil && point.Time != nil && point.Time.After(moment), fmt.Sprint(point)
 		})
 		restorer := archiving{e2e: e, archiver: st.Primary}
-		if said := restorer.restoresMoment(moment, store); !strings.Contains(said, oldBackup) {
+		if said := restorer.restoresMoment(moment, filepath.Join(store, oldBackup)); !strings.Contains(said, oldBackup) {
 			e.Errorf("the restore did not use the backup %s", oldBackup)
 		}
 	}
