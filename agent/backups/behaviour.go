@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"time"
 
@@ -31,15 +32,26 @@ func (b *behaviour) current(ctx context.Context) *mysqlctl.Behaviour {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	pid := b.admin.Process.PID()
-	if pid == 0 || pid == b.pid && time.Since(b.read) < behaviourEvery {
+	if pid == 0 {
 		return b.last
 	}
 	ctx, cancel := context.WithTimeout(ctx, backup.RecordEvery/2)
 	defer cancel()
+	recent := pid == b.pid && time.Since(b.read) < behaviourEvery
+	if recent && !b.tableVariablesChanged(ctx) {
+		return b.last
+	}
 	if now, err := b.admin.Behaviour(ctx, time.Now().UTC().Year()); err == nil { // mysqld may still be starting
 		b.last = &now
 		b.pid = pid
 		b.read = time.Now()
 	}
 	return b.last
+}
+
+// tableVariablesChanged reports whether new tables are shaped differently than last described. A restore has to warn of that
+// until the next backup.
+func (b *behaviour) tableVariablesChanged(ctx context.Context) bool {
+	now, err := b.admin.Monitor.TableVariables(ctx)
+	return err == nil && !maps.Equal(now, b.last.TableVariables)
 }

@@ -7,13 +7,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"ha/commands/sandbox"
 	"ha/lab/stage"
 )
 
 // A cluster with cluster-wide options and a new secret is lost. Its replacement has the tables that those options
-// shaped, and can undo a mistake of the lost cluster.
+// shaped, and can undo a mistake of the lost cluster. A restore from a backup without those options warns of them.
 //
 //ha:run mysql=release suite=disasters,pairs -all
 //ha:run mariadb=release -all
@@ -24,11 +25,17 @@ func TestPairReplacement(t *testing.T) {
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer hook.Close()
 	c.startBackups("keep=1d")
+	early := c.moment()
 	c.first().ha("config", "set", "notify.webhook="+hook.URL, "mysql.options.innodb_default_row_format=compact",
 		"mysql.options.log_bin_trust_function_creators=ON", "mysql.options.innodb_strict_mode=OFF", "mysql.options.innodb_ft_min_token_size=2")
 	c.kill(c.first().name, sandbox.KillHost) // some of them need a restart
+	restarted := time.Now()
 	c.start(c.first().name)
-	c.healthy()
+	c.awaitBackup(c.first(), restarted)
+	c.await("a restore from the first backup warns of the options", func() (bool, string) {
+		said := s.spare.says("restore", "--rescue", "--dry-run", "--until", stamp(early))
+		return strings.Contains(said, "innodb_ft_min_token_size has changed"), said
+	})
 	c.exec("CREATE TABLE app.notes (id INT PRIMARY KEY, note TEXT, FULLTEXT (note))", "INSERT INTO app.notes VALUES (1, 'ok')",
 		"CREATE FUNCTION app.one() RETURNS INT RETURN 1", "CREATE TABLE app.lax (id INT PRIMARY KEY) ROW_FORMAT=DYNAMIC KEY_BLOCK_SIZE=8",
 		"CREATE TABLE app.prices (id INT PRIMARY KEY, price INT)", "INSERT INTO app.prices VALUES (1, 10), (2, 20)", "UPDATE app.prices SET price = 0")
@@ -66,4 +73,14 @@ func (h host) prints(want, script string) {
 	if got, err := stage.Output(client); err != nil || strings.TrimSpace(got) != want {
 		h.Errorf("%s: %q, %v; want %q", script, got, err, want)
 	}
+}
+
+// says returns all that a successful command prints, also its warnings.
+func (h host) says(args ...string) string {
+	h.Helper()
+	out, err := stage.Command(h.ctx(), h.binary, append(args, "--config", h.config())...).CombinedOutput()
+	if err != nil {
+		h.Fatalf("%v: %v\n%s", args, err, out)
+	}
+	return string(out)
 }
