@@ -12,6 +12,7 @@ file() { # of a unit; the administrator's comes first
 }
 get() { sed -n "s/^$2=//p" "$(file "$1")"; } # unit, key
 running() { [[ -e /run/unit-$1 ]] && kill -0 "$(cat "/run/unit-$1")" 2>/dev/null; }
+active() { running "$1" || [[ -e /run/remains-$1 ]]; }
 
 start() {
 	local user dir command as=()
@@ -30,6 +31,7 @@ start() {
 	command=$(get "$1" ExecStart | sed 's/ \$[A-Z_]*//g') # no variable is set
 	if [[ $(get "$1" Type) == oneshot ]]; then
 		"${clean[@]}" $command
+		[[ $(get "$1" RemainAfterExit) != yes ]] || touch "/run/remains-$1"
 		return
 	fi
 	[[ $(get "$1" Restart) != always ]] || command="$0 supervise $1 $command"
@@ -67,6 +69,7 @@ default() {
 
 stop() {
 	local dir
+	rm -f "/run/remains-$1"
 	running "$1" || return 0
 	kill "$(cat "/run/unit-$1")"
 	while running "$1"; do sleep 0.1; done
@@ -98,7 +101,7 @@ for unit; do
 		[[ -z $now ]] || stop "$unit"
 		;;
 	is-enabled) [[ -e $wants/$unit ]] && echo enabled || echo disabled ;;
-	is-active) running "$unit" && echo active || echo inactive ;;
+	is-active) active "$unit" && echo active || echo inactive ;;
 	start | stop) "$verb" "$unit" ;;
 	*)
 		echo "systemctl $verb: not supported by the stand-in" >&2
