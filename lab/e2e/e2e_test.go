@@ -75,7 +75,7 @@ func up(t *testing.T, binary, base string) *stage.Stage {
 // unloaded takes a sandbox down at the end, and shows its logs after a failure.
 func unloaded(t *testing.T, st *stage.Stage) *e2e {
 	t.Cleanup(func() {
-		if err := stage.CheckSandboxKills(st.Sandbox); err != nil {
+		if err := st.CheckKills(); err != nil {
 			t.Error(err)
 		}
 		if t.Failed() {

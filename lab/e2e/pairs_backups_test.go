@@ -75,7 +75,6 @@ func TestPairBackupsWithAgentLogs(t *testing.T) {
 	pairs(t)
 	a := newArchiving(t, "", sandbox.Options{Base: "127.0.174.0", Nodes: 2, Witnesses: 1, KeepLog: true})
 	a.must(a.Set(t.Context(), "acks_by="+string(raftfsm.AcksByAgent)))
-	a.useKeyrings()
 	a.makePrimary("n1")
 	a.startArchive("")
 	a.configured(a.Nodes[2].Name, fmt.Sprintf("[backup]\nschedule = \"@daily\"\nto = %q", a.backupDir))

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"ha/api"
 	"ha/commands/sandbox"
 	"ha/internal/coded"
+	"ha/internal/statefile"
 	"ha/lab/stage"
 	"ha/mysqlctl/mysqltest"
 	"ha/raftfsm"
@@ -19,16 +21,17 @@ import (
 
 //ha:file mysql=release suite=pairs HA_PAIRS=1
 
-// The last release creates a cluster of n1, n2 and the witness n3. Each pair upgrades or downgrades some agents.
+// The second release creates a cluster of n1, n2 and the witness n3. Each pair upgrades or downgrades some agents.
 func TestPairReleases(t *testing.T) {
 	pairs(t)
-	mysqltest.SkipOnMariaDB(t, "the last release does not support it")
+	mysqltest.SkipOnMariaDB(t, "the second release does not support it")
 	r := releasePairs{old: stage.BuildRelease(t, secondRelease), current: filepath.Join(t.TempDir(), "ha")}
 	if err := stage.Build(t.Context(), r.current, "ha"); err != nil {
 		t.Fatal(err)
 	}
 	e := newControlCluster(t, r.old, sandbox.Options{Base: "127.0.154.0", Nodes: 2, Witnesses: 1, KeepLog: true})
 	e.Binary = r.current
+	e.EarlyAgents = true
 	e.pair("rolling", r.rolling)
 	e.pair("router", r.router)
 	e.pair("maintenance", r.maintenance)
@@ -126,6 +129,8 @@ func (r releasePairs) witness(e controlCluster) {
 // the primary's host does not.
 func (r releasePairs) agentAcks(e controlCluster) {
 	r.mix(e)
+	// This is meant to be the first upgrade. The record of an earlier one would show a relay log that was discarded unwatched.
+	e.must(os.RemoveAll(statefile.Received.In(filepath.Join(e.NodeDir("n2"), "agent")).String()))
 	e.do("config", "set", "acks_by="+string(raftfsm.AcksByAgent))
 	e.must(e.AwaitAcksBy(mysqltest.Ctx(e, controlTimeout), 1))
 	e.kill("n3", sandbox.KillHost)

@@ -36,6 +36,7 @@ func upgradeWithBackups(t *testing.T, release, base string) {
 		t.Fatal(err)
 	}
 	a := newArchiving(t, old, sandbox.Options{Base: base})
+	a.EarlyAgents = true
 	a.makePrimary("n1")
 	a.archives(a.archiver, a.logDir)
 	a.archivedMoment()
@@ -50,7 +51,6 @@ func upgradeWithBackups(t *testing.T, release, base string) {
 
 	upgrade := func(node string) {
 		a.kill(node, sandbox.KillAgent)
-		a.must(os.Truncate(a.AgentLog(node), 0)) // the earlier releases log no reasons for their kills
 		a.start(node)
 		a.healthy()
 		a.grow(20)
@@ -77,7 +77,7 @@ func upgradeWithBackups(t *testing.T, release, base string) {
 	a.eventually(time.Minute, "the new level", func() (bool, string) {
 		time.Sleep(time.Second)
 		events := a.ha("events", "-n", "30")
-		return strings.Contains(events, fmt.Sprintf("level %d is in force", raftfsm.LevelBackups)), events
+		return strings.Contains(events, fmt.Sprintf("level %d is in force", raftfsm.LevelCurrent)), events
 	})
 	if now := a.healthy(); now.Epoch != first.Epoch {
 		t.Errorf("the upgrade has changed epoch %d to %d", first.Epoch, now.Epoch)

@@ -15,9 +15,14 @@ import (
 
 var killReason = regexp.MustCompile(` reason=(\S+) cause=\S`)
 
+// earlyKill matches the line of the releases before 0.3.0, which gives no reason.
+var earlyKill = regexp.MustCompile(`" pid=\d+\n$`)
+
 // CheckKills returns an error for each kill of mysqld in the agents' logs that has no cause, or none of
 // the listed reasons.
-func CheckKills(logs []string) error {
+func CheckKills(logs []string) error { return checkKills(logs, false) }
+
+func checkKills(logs []string, earlyAgents bool) error {
 	var errs []error
 	for _, path := range logs {
 		text, err := os.ReadFile(path)
@@ -25,7 +30,8 @@ func CheckKills(logs []string) error {
 			errs = append(errs, err)
 		}
 		for line := range strings.Lines(string(text)) {
-			if !strings.Contains(line, `msg="`+supervisor.KillMessage+`"`) {
+			isKill := strings.Contains(line, `msg="`+supervisor.KillMessage+`"`)
+			if !isKill || earlyAgents && earlyKill.MatchString(line) {
 				continue
 			}
 			if m := killReason.FindStringSubmatch(line); m == nil || !slices.Contains(supervisor.KillReasons, supervisor.KillReason(m[1])) {
@@ -37,10 +43,14 @@ func CheckKills(logs []string) error {
 }
 
 // CheckSandboxKills checks that no agent of the sandbox has killed mysqld without a listed reason.
-func CheckSandboxKills(s *sandbox.Sandbox) error {
-	var logs []string
+func CheckSandboxKills(s *sandbox.Sandbox) error { return CheckKills(agentLogs(s)) }
+
+// CheckKills is like CheckSandboxKills, but allows for EarlyAgents.
+func (s *Stage) CheckKills() error { return checkKills(agentLogs(s.Sandbox), s.EarlyAgents) }
+
+func agentLogs(s *sandbox.Sandbox) (logs []string) {
 	for _, n := range s.Nodes {
 		logs = append(logs, s.AgentLog(n.Name))
 	}
-	return CheckKills(logs)
+	return logs
 }

@@ -31,6 +31,8 @@ type Stage struct {
 	Dir     string
 	Flavor  flavor.Flavor
 	Servers []load.Server
+	// EarlyAgents is set by a test in which agents from before release 0.3.0 take part.
+	EarlyAgents bool
 }
 
 // Up builds ha (unless binary names one) and brings up three nodes at base.
