@@ -41,8 +41,8 @@ func Outcome(s *raftfsm.State, index uint64, target raftfsm.NodeID, doing string
 		}
 		switch e.Kind {
 		case raftfsm.CmdResume:
-			return end(coded.ExitBusy, coded.CodeBlocked,
-				e.Text, "nothing has changed; end the blocking sessions, or let ha kill all client sessions: ha switchover --end-blockers")
+			return end(coded.ExitBusy, coded.CodeBlocked, e.Text,
+				"try again once the blocking sessions have ended; `ha switchover --end-blockers` kills all client sessions, but does not wait for a long rollback")
 		case raftfsm.CmdRequest:
 			if !e.EndsRequest() {
 				continue // a newer request, such as one with --allow-data-loss, replaced this request

@@ -284,6 +284,7 @@ func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *ra
 	limit := e.switchoverLimit()
 	err := e.fenceWithin(ctx, limit)
 	blocking := ""
+	disconnects := e.fence.Disconnects()
 	if err != nil && ctx.Err() == nil && !errors.Is(err, mysqlctl.ErrAbandoned) {
 		blocking = e.blockers(ctx)
 		if o.EndBlockers {
@@ -309,6 +310,9 @@ func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *ra
 	why := cmp.Or(blocking, err.Error())
 	if sync := e.obs.LastReport().DiskSync; sync >= raftfsm.SlowSync {
 		why += fmt.Sprintf("; a sync of its disk takes %d ms", sync.Milliseconds())
+	}
+	if e.fence.Disconnects() != disconnects {
+		why += "; its client sessions were killed, but one may still be rolling back"
 	}
 	return coded.Refused(coded.CodeBlocked, "mysqld did not become read-only within %s: %s", limit.Round(time.Millisecond), why)
 }

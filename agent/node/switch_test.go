@@ -44,6 +44,9 @@ func TestSealGently(t *testing.T) {
 				if a.Code != tc.code || a.OK != (tc.code == "") {
 					t.Errorf("%+v", a)
 				}
+				if killedInVain := tc.end && !a.OK; strings.Contains(a.Err, "sessions were killed") != killedInVain {
+					t.Errorf("the answer misleads about the sessions: %s", a.Err)
+				}
 				if got := b.md.Effects(); got != tc.want {
 					t.Errorf("did %q, want %q", got, tc.want)
 				}

@@ -203,8 +203,8 @@ var Groups = []Group{
 	}},
 	{"When a command is refused", []Code{
 		{"HA-ALREADY", Explains, "There is nothing to do: the cluster is already in the requested state.", ""},
-		{"HA-BLOCKED", Explains, "A session kept the primary from becoming read-only in time. Nothing has changed.",
-			"Kill the session, or use `ha switchover --end-blockers`."},
+		{"HA-BLOCKED", Explains, "A session kept the primary from becoming read-only in time. It stays the primary.",
+			"Kill the session, or use `ha switchover --end-blockers`. After a long rollback, try again."},
 		{"HA-IN-PROGRESS", Explains, "Another change is in progress.", "Wait, then try again."},
 		{"HA-NOT-SETTLED", Explains, "There is no primary, or the primary is being changed.",
 			"Wait for `ha status` to show a primary. If the primary is gone: `ha failover`."},
