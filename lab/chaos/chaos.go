@@ -9,11 +9,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
-	"ha/internal/coded"
 	"ha/internal/polltest"
 	"ha/lab"
 	"ha/lab/load"
@@ -308,32 +306,15 @@ func (c *chaos) heal() error {
 	return errors.Join(append(errs, c.lab.Heal())...)
 }
 
-// switchover requests a switchover. Under a heavy load it follows the manual: it ends a long statement that blocks, and
-// tries again after its rollback.
+// switchover requests a switchover. Under a heavy load, it may have to end a long statement to succeed.
 func (c *chaos) switchover(ctx context.Context) error {
-	on := c.lab.Hosts[c.rand.IntN(len(c.lab.Hosts))]
-	commands := []string{"ha switchover"}
-	if c.layout.privileged && c.layout.heavy {
-		commands = append(commands, "ha switchover --end-blockers", "sleep 2; ha switchover --end-blockers")
-	}
-	var errs []error
-	for _, command := range commands {
-		err := runOn(ctx, on, command)
-		if err == nil {
-			return nil
-		}
-		errs = append(errs, err)
-		if !strings.Contains(err.Error(), coded.CodeBlocked) {
-			break
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// runOn runs a command on a host. An error includes its output.
-func runOn(ctx context.Context, on *lab.Host, command string) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
+	on := c.lab.Hosts[c.rand.IntN(len(c.lab.Hosts))]
+	command := "ha switchover"
+	if c.layout.privileged && c.layout.heavy {
+		command += " || ha switchover --end-blockers"
+	}
 	if out, err := exec.CommandContext(ctx, "sh", "-c", on.Enter()+" -c '"+command+"'").CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
