@@ -33,9 +33,11 @@ const (
 	// readOnlyTimeout limits one attempt to make a primary read-only. It exceeds one second, because commits
 	// can wait that long for a replica that has just reconnected, which is no reason to kill a healthy server.
 	readOnlyTimeout = 1200 * time.Millisecond
-	// switchoverReadOnlyTimeout limits each attempt to make the primary read-only in a switchover: before and after
-	// the blocking sessions are killed. New writes queue meanwhile.
+	// switchoverReadOnlyTimeout limits the attempt to make the primary read-only in a switchover. New writes queue meanwhile.
 	switchoverReadOnlyTimeout = 300 * time.Millisecond
+	// killedRollbackTimeout limits the second attempt, after the blocking sessions were killed. It is longer, because
+	// they have to roll back, and a switchover that gives up now has disconnected all clients for nothing.
+	killedRollbackTimeout = 2 * time.Second
 	// awaitTimeout is how long the target of a switchover may take to receive and apply the
 	// old primary's last transactions.
 	awaitTimeout = time.Second
@@ -281,7 +283,7 @@ func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *ra
 		return coded.Refused(coded.CodeBlocked, "this switchover has already been abandoned")
 	}
 	gen := e.fence.Armed()
-	limit := e.switchoverLimit()
+	limit := e.switchoverLimit(0)
 	err := e.fenceWithin(ctx, limit)
 	blocking := ""
 	disconnects := e.fence.Disconnects()
@@ -290,7 +292,8 @@ func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *ra
 		if o.EndBlockers {
 			e.log.Warn("killing the sessions that block a switchover", "sessions", blocking)
 			e.fence.DisconnectClients(ctx)
-			if err = e.fenceWithin(ctx, e.switchoverLimit()); err != nil {
+			limit = e.switchoverLimit(killedRollbackTimeout)
+			if err = e.fenceWithin(ctx, limit); err != nil {
 				blocking = e.blockers(ctx) // new blockers, since the first ones were killed
 			}
 		}
@@ -317,13 +320,15 @@ func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *ra
 	return coded.Refused(coded.CodeBlocked, "mysqld did not become read-only within %s: %s", limit.Round(time.Millisecond), why)
 }
 
-// switchoverLimit returns how long a switchover waits for the primary to become read-only. On a slow disk, the commits
-// under way need longer to end. The lease is not renewed meanwhile, and must last until writes have resumed.
-func (e *executor) switchoverLimit() time.Duration {
+// switchoverLimit returns how long a switchover waits for the primary to become read-only. It is longer than usual for
+// the rollback of killed sessions, and for the commits under way on a slow disk. The lease is not renewed meanwhile, and
+// must last until writes have resumed.
+func (e *executor) switchoverLimit(rollback time.Duration) time.Duration {
 	usual := min(e.slow.Stretch(switchoverReadOnlyTimeout), readOnlyTimeout)
 	report := e.obs.LastReport()
+	wanted := max(rollback, report.SlowCommitTime())
 	_, leaseLeft := e.lease.Remaining()
-	return max(usual, min(report.SlowCommitTime(), leaseLeft-readOnlyTimeout))
+	return max(usual, min(wanted, leaseLeft-readOnlyTimeout))
 }
 
 func (e *executor) fenceWithin(ctx context.Context, d time.Duration) error {

@@ -27,6 +27,10 @@ func TestSealGently(t *testing.T) {
 			f.After["KillClients"] = func(f *nodetest.State) { f.Waiting = 0 }
 		}, true, "", "Fence-ended KillClients Fence SealReplica KillClients"},
 		"blockers do not": {func(f *nodetest.State) { f.Waiting = 1 }, true, coded.CodeBlocked, "Fence-ended KillClients Fence-ended"},
+		"a blocker rolls back": {func(f *nodetest.State) {
+			f.Blocked = true
+			f.Rollback = time.Second
+		}, true, "", "KillClients Fence SealReplica KillClients"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
@@ -37,7 +41,11 @@ func TestSealGently(t *testing.T) {
 				b.md.Set(tc.change)
 				began := time.Now()
 				a := b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true, EndBlockers: tc.end})
-				if took := time.Since(began); took > 2*switchoverReadOnlyTimeout+4*nodetest.KillDelay {
+				limit := switchoverReadOnlyTimeout + 4*nodetest.KillDelay
+				if tc.end {
+					limit += killedRollbackTimeout
+				}
+				if took := time.Since(began); took > limit {
 					t.Errorf("took %s", took)
 				}
 				time.Sleep(time.Second)
