@@ -50,12 +50,15 @@ type ClusterRecord struct {
 	// Server is how the server of the backup's donor, or of the node that wrote the record, was running.
 	// It is missing before release 0.5.0.
 	Server *mysqlctl.Behaviour `json:"server,omitempty"`
+	// Differed names the members whose backups may have wrong rows. It is missing before release 0.5.0.
+	Differed Differences `json:"differed,omitempty"`
 }
 
 // RecordOf describes a cluster as it is now.
 func RecordOf(s *raftfsm.State) ClusterRecord {
 	r := ClusterRecord{Format: recordFormat, At: time.Now().UTC(), Line: s.Line(), Mark: s.Mark(), Policy: s.Policy, Settings: map[string]map[string]string{}}
 	r.Sealed = settings.Of(s, settings.Hosts).Sealed
+	r.Differed = differencesOf(s, r.At)
 	for _, m := range s.Members {
 		r.Agents = append(r.Agents, m.Address)
 	}

@@ -164,6 +164,7 @@ func (r *Restore) plan(ctx context.Context) (out Restored, need int64, err error
 		return out, 0, err
 	}
 	r.noteChangedTables(&out.Manifest)
+	r.noteSuspectDonor(&out.Manifest)
 	for _, b := range p.Skipped {
 		r.note(b.Where + " is damaged: " + b.Damage + ": falling back to an earlier backup")
 	}

@@ -96,6 +96,7 @@ func (j *job) record(ctx context.Context, store backup.Store) error {
 		return nil
 	}
 	r.Server = cmp.Or(j.server.current(ctx), old.Server)
+	r.Differed.Keep(old.Differed)
 	if !j.shared {
 		r.HostBackup = j.cfg.SharedBackup()
 	}

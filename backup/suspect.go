@@ -1,0 +1,46 @@
+// This file lets a restore know that its backup was taken from a replica which was later found to have wrong rows.
+
+package backup
+
+import (
+	"time"
+
+	"ha/raftfsm"
+	"ha/xtra"
+)
+
+// Differences has, by the name of a member, the last time at which its rows were known to differ from the primary's.
+type Differences map[string]time.Time
+
+// differencesOf lists the members that have been repaired, and those that still differ.
+func differencesOf(s *raftfsm.State, now time.Time) Differences {
+	d := Differences{}
+	for _, repair := range s.Repairs {
+		d[s.Name(repair.Node)] = time.UnixMilli(repair.At).UTC()
+	}
+	for _, gap := range s.Gaps {
+		if gap.Kind == raftfsm.GapCompared {
+			d[s.Name(gap.Node)] = now
+		}
+	}
+	return d
+}
+
+// Keep adds what an earlier record knew. The cluster forgets a member that has left, but its backups remain.
+func (d Differences) Keep(earlier Differences) {
+	for name, at := range earlier {
+		if at.After(d[name]) {
+			d[name] = at
+		}
+	}
+}
+
+// noteSuspectDonor warns if the backup may have wrong rows. Nobody knows when the difference arose, so it cannot be ruled out
+// for any earlier backup of that donor.
+func (r *Restore) noteSuspectDonor(m *xtra.Manifest) {
+	until := r.catalog.records[m.Cluster].Differed[m.Donor]
+	if m.Began.Before(until) {
+		r.note("warning: this backup may have wrong rows: it is from " + m.Donor + ", which differed from the primary until " + stamp(until) +
+			". If `ha backup list` has a backup from another member, or a later one, restore that")
+	}
+}
