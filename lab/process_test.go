@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -186,7 +187,7 @@ func (s *scene) endLoser(host string, argv []string) {
 	})
 }
 
-// commandLine returns the command line of a host's mysqld.
+// commandLine returns the command line of a host's mysqld, without the init file, which the agent has removed by now.
 func (s *scene) commandLine(host string) []string {
 	s.Helper()
 	pids := s.host(host).PIDs(lab.Mysqld)
@@ -195,5 +196,6 @@ func (s *scene) commandLine(host string) []string {
 	}
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pids[0]))
 	s.must(err)
-	return strings.Split(strings.TrimRight(string(text), "\x00"), "\x00")
+	argv := strings.Split(strings.TrimRight(string(text), "\x00"), "\x00")
+	return slices.DeleteFunc(argv, func(arg string) bool { return strings.HasPrefix(arg, "--init-file=") })
 }
