@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"ha/api"
 	"ha/lab"
 )
@@ -160,10 +158,10 @@ func init() {
 			s.takenOver(st.Primary, at, 20*time.Second)
 		}},
 		{name: "agent of the primary has 5 % of a processor", direct: 2 * time.Second, vip: 2 * time.Second, inject: func(s *scene, st api.Status) {
-			s.starve(s.host(st.Primary), 12*time.Second)
+			s.starve(12*time.Second, s.host(st.Primary))
 		}},
 		{name: "all agents have 5 % of a processor", direct: 2 * time.Second, vip: 2 * time.Second, inject: func(s *scene, _ api.Status) {
-			s.starve(nil, 12*time.Second)
+			s.starve(12*time.Second, s.Hosts...)
 		}},
 		{name: "the agents' logs are not read, and the primary dies", moves: moved, direct: 5 * time.Second, vip: 5 * time.Second, inject: func(s *scene, st api.Status) {
 			for _, h := range s.Hosts {
@@ -189,29 +187,15 @@ func (s *scene) slow(h *lab.Host, disk string, hang, work, long time.Duration) {
 	}
 }
 
-// starve lets the agent of a host, or of all, run for 5 of each 100 ms.
-func (s *scene) starve(h *lab.Host, long time.Duration) {
+// starve lets the agents of some hosts run for 5 of each 100 ms.
+func (s *scene) starve(long time.Duration, hosts ...*lab.Host) {
 	s.Helper()
-	hosts := []*lab.Host{h}
-	if h == nil {
-		hosts = s.Hosts
-	}
-	var pids []int
 	for _, h := range hosts {
-		pids = append(pids, h.PIDs(lab.Agent)...)
+		end, err := h.Starve(lab.Agent, 5*time.Millisecond, 100*time.Millisecond)
+		s.must(err)
+		defer func() { s.must(end()) }()
 	}
-	all := func(sig unix.Signal) {
-		for _, pid := range pids {
-			_ = unix.Kill(pid, sig)
-		}
-	}
-	defer all(unix.SIGCONT)
-	for began := time.Now(); time.Since(began) < long; {
-		all(unix.SIGSTOP)
-		s.wait(95 * time.Millisecond)
-		all(unix.SIGCONT)
-		s.wait(5 * time.Millisecond)
-	}
+	s.wait(long)
 }
 
 // storm holds all of a server's connections for a while, including those that become free.
