@@ -29,7 +29,8 @@ func init() {
 			s.kill(st.Primary, lab.Mysqld)
 			s.takenOver(st.Primary, at, 20*time.Second)
 		}},
-		{name: "mysqld of the primary killed and started without the agent", moves: moved, direct: 3 * time.Second, inject: func(s *scene, st api.Status) {
+		// That server commits what nobody has acknowledged, so it may have to be rebuilt.
+		{name: "mysqld of the primary killed and started without the agent", moves: moved, direct: 3 * time.Second, recovery: 60 * time.Second, inject: func(s *scene, st api.Status) {
 			argv := s.commandLine(st.Primary)
 			at := time.Now()
 			s.kill(st.Primary, lab.Mysqld)
