@@ -194,7 +194,7 @@ CREATE TRIGGER more AFTER INSERT ON pay FOR EACH ROW UPDATE t SET a = a + 1 WHER
 		refused: "could repeat or miss a change"},
 }
 
-//ha:run mysql=ci mariadb=long mysql-9=release
+//ha:run mysql=long mariadb=ci mysql-9=release
 func TestReverse(t *testing.T) {
 	run := startPair(t)
 	for i, c := range reversals {

@@ -11,7 +11,7 @@ import (
 
 // A rebuilt server has new certificates, and can be a donor at once.
 //
-//ha:run mysql=ci mariadb=ci mysql-9=long mariadb-11.8=long
+//ha:run mysql=long mariadb=ci mysql-9=long mariadb-11.8=long
 func TestRebuildFromRebuiltDonor(t *testing.T) {
 	e := newE2E(t, "127.0.233.0")
 	donor := e.healthy().Primary

@@ -184,7 +184,7 @@ func (e rollingCluster) everywhere(condition string) {
 	}
 }
 
-//ha:run mysql=ci suite=rolling alone HA_ROLLING=1
+//ha:run mysql=long suite=rolling alone HA_ROLLING=1
 //ha:run mariadb=long alone HA_ROLLING=1
 func TestRollingBufferPool(t *testing.T) {
 	e := newRolling(t, "127.40.1.0")
