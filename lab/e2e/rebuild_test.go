@@ -383,7 +383,7 @@ func (c copies) fault(f copyFault, percent int64, engine string) {
 // Of two rebuilds that want the same donor, the second finds it busy and picks another if allowed.
 // With five nodes, two of the four ackers can be spared.
 //
-//ha:run mysql=release suite=copies-all HA_COPIES=all
+//ha:run mysql=release suite=copies-all alone HA_COPIES=all
 func TestCopyTwoAskForOneDonor(t *testing.T) {
 	if os.Getenv("HA_COPIES") != "all" {
 		t.Skip("part of make suite NAME=copies-all")

@@ -292,7 +292,7 @@ func (c *cluster) mixed() string {
 // role moves, then the former primary. No server is promoted that an older one would have to
 // follow.
 //
-//ha:run mysql=release suite=upgrade-mysql -all
+//ha:run mysql=release suite=upgrade-mysql alone -all
 func TestUpgradeMySQL(t *testing.T) {
 	if !*all {
 		t.Skip("it takes minutes: make suite NAME=upgrade-mysql plays it")
