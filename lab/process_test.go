@@ -13,6 +13,7 @@ import (
 
 	"ha/api"
 	"ha/lab"
+	"ha/mysqlctl/process"
 	"ha/raftfsm"
 )
 
@@ -29,7 +30,7 @@ func init() {
 			s.kill(st.Primary, lab.Mysqld)
 			s.takenOver(st.Primary, at, 20*time.Second)
 		}},
-		// That server commits what nobody has acknowledged, so it may have to be rebuilt.
+		// That server commits unacknowledged transactions, so it may have to be rebuilt.
 		{name: "mysqld of the primary killed and started without the agent", moves: moved, direct: 3 * time.Second, recovery: 60 * time.Second, inject: func(s *scene, st api.Status) {
 			argv := s.commandLine(st.Primary)
 			at := time.Now()
@@ -195,8 +196,7 @@ func (s *scene) commandLine(host string) []string {
 	if len(pids) != 1 {
 		s.Fatalf("%d servers on %s", len(pids), host)
 	}
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pids[0]))
+	argv, err := process.CommandLine(pids[0])
 	s.must(err)
-	argv := strings.Split(strings.TrimRight(string(text), "\x00"), "\x00")
 	return slices.DeleteFunc(argv, func(arg string) bool { return strings.HasPrefix(arg, "--init-file=") })
 }

@@ -26,6 +26,7 @@ import (
 	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
+	"ha/mysqlctl/process"
 	"ha/raftfsm"
 )
 
@@ -679,11 +680,10 @@ func (e *e2e) startUnmanaged(st api.Status, after time.Duration) {
 // restarted kills a node's mysqld and, after a delay, starts it without its agent.
 func (e *e2e) restarted(node string, after time.Duration) (args []string) {
 	e.Helper()
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", e.PIDs(node, "mysqld")[0]))
+	args, err := process.CommandLine(e.PIDs(node, "mysqld")[0])
 	if err != nil {
 		e.Fatal(err)
 	}
-	args = strings.Split(strings.TrimRight(string(text), "\x00"), "\x00")
 	args = slices.DeleteFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--init-file=") }) // the agent has removed that file
 	e.kill(node, sandbox.KillMysqld)
 	e.wait(after)
