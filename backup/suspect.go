@@ -35,8 +35,8 @@ func (d Differences) Keep(earlier Differences) {
 	}
 }
 
-// noteSuspectDonor warns if the backup may have wrong rows. Nobody knows when the difference arose, so it cannot be ruled out
-// for any earlier backup of that donor.
+// noteSuspectDonor warns if the backup may have wrong rows. It is not known when the difference arose, so any earlier
+// backup of that donor may have it.
 func (r *Restore) noteSuspectDonor(m *xtra.Manifest) {
 	until := r.catalog.records[m.Cluster].Differed[m.Donor]
 	if m.Began.Before(until) {
