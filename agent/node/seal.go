@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"ha/agent/node/fence"
@@ -18,6 +19,7 @@ import (
 	"ha/internal/wait"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -285,14 +287,14 @@ func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *ra
 	gen := e.fence.Armed()
 	limit := e.switchoverLimit(0)
 	err := e.fenceWithin(ctx, limit)
-	blocking := ""
+	var blocking []mysqlctl.Blocker
 	disconnects := e.fence.Disconnects()
 	if err != nil && ctx.Err() == nil && !errors.Is(err, mysqlctl.ErrAbandoned) {
 		blocking = e.blockers(ctx)
 		if o.EndBlockers {
-			e.log.Warn("killing the sessions that block a switchover", "sessions", blocking)
+			e.log.Warn("killing the sessions that block a switchover", "sessions", coded.List(blocking))
 			e.fence.DisconnectClients(ctx)
-			limit = e.switchoverLimit(killedRollbackTimeout)
+			limit = e.switchoverLimit(rollbackTimeout(blocking))
 			if err = e.fenceWithin(ctx, limit); err != nil {
 				blocking = e.blockers(ctx) // new blockers, since the first ones were killed
 			}
@@ -310,7 +312,7 @@ func (e *executor) sealForSwitchover(ctx context.Context, o raftfsm.Order, a *ra
 		return errors.Join(err, resumeErr)
 	}
 	e.declined = o.Token
-	why := cmp.Or(blocking, err.Error())
+	why := cmp.Or(coded.List(blocking), err.Error())
 	if sync := e.obs.LastReport().DiskSync; sync >= raftfsm.SlowSync {
 		why += fmt.Sprintf("; a sync of its disk takes %d ms", sync.Milliseconds())
 	}
@@ -352,15 +354,25 @@ func (e *executor) resumeWrites(ctx context.Context) error {
 	return e.openWrites(ctx, s.PrimaryEpoch)
 }
 
-// blockers describes the sessions that keep the server from becoming read-only.
-func (e *executor) blockers(ctx context.Context) string {
+// blockers returns the sessions that keep the server from becoming read-only, or none if they are unknown.
+func (e *executor) blockers(ctx context.Context) []mysqlctl.Blocker {
 	ctx, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
 	defer cancel()
 	bs, err := e.md.Primary.Blockers(ctx)
 	if err != nil {
-		return ""
+		return nil
 	}
-	return coded.List(bs)
+	return bs
+}
+
+// rollbackTimeout returns the time that killed sessions get to roll back. A commit that waits for its acknowledgement
+// has nothing to roll back, and no kill ends it.
+func rollbackTimeout(killed []mysqlctl.Blocker) time.Duration {
+	mayRollBack := func(b mysqlctl.Blocker) bool { return b.What != flavor.BlockerCommit }
+	if len(killed) == 0 || slices.ContainsFunc(killed, mayRollBack) {
+		return killedRollbackTimeout
+	}
+	return 0
 }
 
 // finishDemotion records that the former primary is now read-only. It disconnects the clients in the background,

@@ -39,11 +39,13 @@ func TestSealGently(t *testing.T) {
 				time.Sleep(time.Second)
 				b.md.Forget()
 				b.md.Set(tc.change)
+				var rollback time.Duration
+				b.md.Set(func(f *nodetest.State) { rollback = f.Rollback })
 				began := time.Now()
 				a := b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true, EndBlockers: tc.end})
 				limit := switchoverReadOnlyTimeout + 4*nodetest.KillDelay
 				if tc.end {
-					limit += killedRollbackTimeout
+					limit += max(switchoverReadOnlyTimeout, rollback)
 				}
 				if took := time.Since(began); took > limit {
 					t.Errorf("took %s", took)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ha/mysqlctl"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/gtid"
 )
 
@@ -282,7 +283,16 @@ func (s *Server) KillDump(ctx context.Context, uuid, _ string) error {
 	})
 }
 
-// Blockers returns no sessions.
+// Blockers returns the blocking statement, and the commits that wait.
 func (s *Server) Blockers(ctx context.Context) ([]mysqlctl.Blocker, error) {
-	return nil, s.read(ctx, "blockers", nil)
+	var blockers []mysqlctl.Blocker
+	err := s.read(ctx, "blockers", func() {
+		if s.Blocked {
+			blockers = append(blockers, mysqlctl.Blocker{What: flavor.BlockerStatement})
+		}
+		for range s.Waiting + len(s.waiters) {
+			blockers = append(blockers, mysqlctl.Blocker{What: flavor.BlockerCommit})
+		}
+	})
+	return blockers, err
 }
