@@ -134,6 +134,7 @@ func (c *Catalog) addRecord(r ClusterRecord) {
 	if r.HostBackup == nil { // a donor does not know them
 		r.HostBackup = other.HostBackup
 	}
+	r.Differed = r.Differed.with(other.Differed)
 	c.records[id] = r
 }
 

@@ -68,6 +68,14 @@ func RecordOf(s *raftfsm.State) ClusterRecord {
 	return r
 }
 
+// Inherit takes from the record that r replaces what the cluster's state does not hold.
+func (r *ClusterRecord) Inherit(old ClusterRecord) {
+	r.Differed = r.Differed.with(old.Differed)
+	if r.Server == nil {
+		r.Server = old.Server
+	}
+}
+
 // decodeRecord returns the zero record unless text is a valid one.
 func decodeRecord(text []byte) (r ClusterRecord) {
 	if json.Unmarshal(text, &r) != nil || r.Format != recordFormat {

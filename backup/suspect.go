@@ -3,6 +3,7 @@
 package backup
 
 import (
+	"maps"
 	"time"
 
 	"ha/raftfsm"
@@ -26,13 +27,16 @@ func differencesOf(s *raftfsm.State, now time.Time) Differences {
 	return d
 }
 
-// Keep adds what an earlier record knew. The cluster forgets a member that has left, but its backups remain.
-func (d Differences) Keep(earlier Differences) {
-	for name, at := range earlier {
-		if at.After(d[name]) {
-			d[name] = at
+// with adds what another record knew. The cluster forgets a member that has left, but its backups remain.
+func (d Differences) with(other Differences) Differences {
+	all := Differences{}
+	maps.Copy(all, d)
+	for name, at := range other {
+		if at.After(all[name]) {
+			all[name] = at
 		}
 	}
+	return all
 }
 
 // noteSuspectDonor warns if the backup may have wrong rows. It is not known when the difference arose, so any earlier

@@ -18,7 +18,7 @@ func TestRestoreWarnsOfADonorThatDiffered(t *testing.T) {
 		Gaps:    []raftfsm.Gap{{Node: "3", Kind: raftfsm.GapCompared}, {Node: "4", Kind: raftfsm.GapAhead, Load: 1}},
 	}
 	written, store := RecordOf(&s), Dir(t.TempDir())
-	written.Differed.Keep(Differences{"removed": repaired, "repaired": before.Add(-time.Hour)})
+	written.Inherit(ClusterRecord{Differed: Differences{"removed": repaired, "repaired": before.Add(-time.Hour)}})
 	if err := written.Write(t.Context(), store); err != nil {
 		t.Fatal(err)
 	}
@@ -26,6 +26,9 @@ func TestRestoreWarnsOfADonorThatDiffered(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	catalog := &Catalog{records: map[string]ClusterRecord{}}
+	catalog.addRecord(record)
+	catalog.addRecord(RecordOf(&raftfsm.State{Cluster: "c"})) // as in a later backup, after those members have left
 	for _, tc := range []struct {
 		donor string
 		began time.Time
@@ -40,7 +43,7 @@ func TestRestoreWarnsOfADonorThatDiffered(t *testing.T) {
 	} {
 		warned := false
 		r := Restore{Note: func(string) { warned = true }}
-		r.catalog = &Catalog{records: map[string]ClusterRecord{"c": record}}
+		r.catalog = catalog
 		r.noteSuspectDonor(&xtra.Manifest{Cluster: "c", Donor: tc.donor, Began: tc.began})
 		if warned != tc.warns {
 			t.Errorf("a backup of %s from %s: warned is %v", tc.donor, tc.began, warned)

@@ -11,6 +11,7 @@ import (
 	"ha/config/settings"
 	"ha/internal/history"
 	"ha/internal/wire"
+	"ha/mysqlctl"
 	"ha/raftfsm"
 )
 
@@ -36,5 +37,28 @@ func TestSettingsAcceptABareDirectoryOnlyIfItIsNamed(t *testing.T) {
 	}
 	if _, err := svc.check(t.Context(), probe{section, ".probe-elsewhere"}); err == nil {
 		t.Error("a directory with only an earlier record counts as shared")
+	}
+}
+
+func TestLastRecordOfAStoreKeepsWhatARestoreChecks(t *testing.T) {
+	svc := &Service{Env: &component.Env{Config: &config.Config{}}, secrets: func() wire.Secrets { return wire.Secrets{} }}
+	dir := t.TempDir()
+	s := &raftfsm.State{Cluster: "c"}
+	record := backup.RecordOf(s)
+	record.Server = &mysqlctl.Behaviour{TableVariables: map[string]string{"character_set_server": "latin1"}}
+	record.Differed["removed"] = record.At
+	if err := record.Write(t.Context(), backup.Dir(dir)); err != nil {
+		t.Fatal(err)
+	}
+	section := settings.Section{Values: map[string]string{"to": dir}}
+	if err := svc.leave(t.Context(), s, section, settings.Section{}); err != nil {
+		t.Fatal(err)
+	}
+	last, err := backup.ReadRecord(t.Context(), backup.Dir(dir), "c")
+	if err != nil || last.Ended == "" {
+		t.Fatalf("the record has not ended: %+v, %v", last, err)
+	}
+	if last.Server == nil || last.Differed["removed"].IsZero() {
+		t.Errorf("the server's options are %v, and the members that differed are %v", last.Server, last.Differed)
 	}
 }

@@ -3,7 +3,6 @@
 package backups
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -95,8 +94,8 @@ func (j *job) record(ctx context.Context, store backup.Store) error {
 	if r.Line.Current().ID != own.ID || j.shared && placeOf(&s) != j.cfg.Backup.Place() { // the job is about to be replaced
 		return nil
 	}
-	r.Server = cmp.Or(j.server.current(ctx), old.Server)
-	r.Differed.Keep(old.Differed)
+	r.Server = j.server.current(ctx)
+	r.Inherit(old)
 	if !j.shared {
 		r.HostBackup = j.cfg.SharedBackup()
 	}

@@ -124,7 +124,13 @@ func (svc *Service) leave(ctx context.Context, s *raftfsm.State, old, next setti
 	ctx, cancel := context.WithTimeout(ctx, backup.RecordEvery)
 	defer cancel()
 	wait.Sleep(ctx, time.Second) // the worker may be writing the record
-	record, what := backup.RecordOf(s), "were turned off"
+	last, err := backup.ReadRecord(ctx, store, s.Cluster)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	record := backup.RecordOf(s)
+	record.Inherit(last)
+	what := "were turned off"
 	if to != "" {
 		what = strings.TrimSpace("moved to " + to + " " + next.Values["endpoint"])
 	}
