@@ -15,11 +15,11 @@ import (
 	"ha/internal/coded"
 )
 
+// The golden files have times in UTC. The zone is set before any test, because each goroutine that asks the time reads it.
+func init() { time.Local = time.UTC }
+
 // Golden files: ../testdata/explain/NAME.json is rendered as NAME.txt.
 func TestRenderExplanation(t *testing.T) {
-	zone := time.Local
-	time.Local = time.UTC
-	defer func() { time.Local = zone }()
 	files, err := filepath.Glob("../testdata/explain/*.json")
 	if err != nil || len(files) == 0 {
 		t.Fatal("no stories", err)
