@@ -87,7 +87,7 @@ func (h *history) checkAck(ack nodetest.AgentAck) {
 // checkTokens checks that no agent forgets an order that it has reported (R7).
 func (h *history) checkTokens() {
 	for _, host := range h.members {
-		if !host.alive() {
+		if !host.alive() || host.env.Node() == nil {
 			continue
 		}
 		r, seen := host.env.LastReport(), h.tokens[host]

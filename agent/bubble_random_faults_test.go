@@ -16,7 +16,7 @@ func hasServer(host *bubbleHost) bool { return host.db != nil }
 
 // serves reports whether the host's agent has been running for long enough to watch its server.
 func serves(host *bubbleHost) bool {
-	return host.db != nil && host.alive() && host.env.LastReport().Mysqld == raftfsm.MysqldRunning
+	return host.db != nil && host.alive() && host.env.MysqldRuns()
 }
 
 var faults = []randomStep{
