@@ -25,7 +25,7 @@ func TestLogsOfEarlierReleases(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a server: not with -short")
 	}
-	c := s3test.Start(t, "127.0.142.1")
+	c := s3test.Start(t, "127.0.142.3")
 	s, err := s3.Open(c)
 	must(t, err)
 	text, err := os.ReadFile("../../mysqlctl/testdata/crashed.binlog")
