@@ -39,6 +39,7 @@ func TestBinlogSearch(t *testing.T) {
 	e.archives("n3", dir)
 	primary = e.healthy().Primary
 	e.exec(primary, "DELETE FROM app.orders WHERE id < 3")
+	deleted := time.Now()
 	first := deletes(1, "n2").Transactions[0]
 	if deletes(1, "n3").Transactions[0].GTID != first.GTID || first.Changes[0].Rows != 2 {
 		t.Errorf("found %+v", first)
@@ -49,7 +50,7 @@ func TestBinlogSearch(t *testing.T) {
 	}
 
 	// A copy of the archive simulates an archive that is behind.
-	e.archived("n3", first.Time.Add(-time.Millisecond))
+	e.archived("n3", deleted)
 	behind := filepath.Join(t.TempDir(), "behind")
 	if err := os.CopyFS(behind, os.DirFS(dir)); err != nil {
 		t.Fatal(err)
