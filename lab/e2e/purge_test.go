@@ -9,6 +9,7 @@ import (
 
 	"ha/commands/sandbox"
 	"ha/internal/coded"
+	"ha/mysqlctl/mysqltest"
 )
 
 // binlogs lists the binary logs of a node, the oldest first.
@@ -47,7 +48,12 @@ func TestPurge(t *testing.T) {
 	}
 	e.kill(down, sandbox.KillHost)
 	e.grow(100)
-	const age = 32 * 24 * time.Hour // of 30 days, and a weekend
+	retentionDays := 30
+	if mysqltest.OnMariaDB(t) {
+		retentionDays = 10 // from its my.cnf
+	}
+	const weekendDays = 2
+	age := time.Duration(retentionDays+weekendDays) * 24 * time.Hour
 	kept := map[string]string{}
 	for _, n := range st.Nodes {
 		if n.Name != down {

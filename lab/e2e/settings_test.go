@@ -60,14 +60,16 @@ func TestClusterOptions(t *testing.T) {
 	}
 	replica, absent := all[1], all[2]
 
-	e.config("set @character_set_server=utf8mb3 @collation_server=utf8mb3_bin", 0)
-	e.config("set @character_set_server=UTF8MB3", 0)
-	e.holds("@@global.collation_server LIKE 'utf8%bin'", all...)
+	// MariaDB's my.cnf names a collation of utf8mb4, which returns when the cluster's is removed.
+	e.config("set @character_set_server=utf8mb4 @collation_server=utf8mb4_bin", 0)
+	e.config("set @character_set_server=UTF8MB4", 0)
+	e.holds("@@global.collation_server = 'utf8mb4_bin'", all...)
 	e.config("set @collation_server=", 0)
-	e.holds("@@global.collation_server LIKE 'utf8%general_ci'", all...)
+	e.holds("@@global.collation_server LIKE 'utf8mb4%ci'", all...)
 
 	e.kill(absent, sandbox.KillHost)
-	e.config("set @Wait-Timeout=777 @long_query_time=2 @slow_query_log=1 @character_set_server=ascii @max_connections=500", 0, absent+": no answer", "100 (ha.toml)")
+	e.config("set @Wait-Timeout=777 @long_query_time=2 @slow_query_log=1 @character_set_server=ascii @collation_server=ascii_bin @max_connections=500",
+		0, absent+": no answer", "100 (ha.toml)")
 	const changed = "@@global.wait_timeout = 777 AND @@global.slow_query_log AND @@max_connections = 100"
 	e.holds(changed, all[:2]...)
 	e.start(absent)
@@ -147,7 +149,9 @@ func TestClusterOptionMistakes(t *testing.T) {
 	}
 	e.holds("@@global.slow_query_log AND @@global.sort_buffer_size = 2097152", all...)
 	e.asRoot(replica, "SET GLOBAL sort_buffer_size = 65536")
-	e.config("set @slow_query_log=false @sort_buffer_size=2MB", 0, replica+": 65536 (SET GLOBAL)")
+	e.config("show", 0, replica+": 65536 (SET GLOBAL)")
+	e.config("set @slow_query_log=false @sort_buffer_size=2MB", 0)
+	e.holds("@@global.sort_buffer_size = 2097152", replica) // naming an option sets it again
 
 	// Only a start rejects this engine. The rolling restart ends at the first replica, which returns with its former options.
 	e.config("set @default_storage_engine=123", 0)
