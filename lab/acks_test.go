@@ -65,7 +65,9 @@ func strikeReplicaAgent(t *testing.T, faults ...string) {
 // replicaThatCoordinates returns a replica that is the coordinator, or one that is not. It restarts coordinators until there is one.
 func (s *scene) replicaThatCoordinates(want bool) *lab.Host {
 	s.Helper()
-	for range 10 {
+	// Any of three agents may win an election, and only one of them may fit. The chance that 30 elections miss it is 5 in a million.
+	const elections = 30
+	for range elections {
 		st, err := s.AwaitHealthy(s.Context(), time.Minute)
 		s.must(err)
 		for _, name := range replicas(st) {
