@@ -170,7 +170,7 @@ func withoutBlamed(set, former option.Set, err error) (option.Set, bool) {
 	changed := differing(set, former)
 	blamed := option.NamedIn(err.Error(), changed)
 	if len(blamed) == 0 { // mysqld names only the value of an unknown engine or collation
-		blamed = slices.DeleteFunc(changed, func(name string) bool { return !quotesValue(err.Error(), set.Text(name)) })
+		blamed = slices.DeleteFunc(changed, func(name string) bool { return !quotesValue(err.Error(), name, set.Text(name)) })
 	}
 	for _, name := range blamed {
 		set = withOption(set, name, former[name])
@@ -178,11 +178,13 @@ func withoutBlamed(set, former option.Set, err error) (option.Set, bool) {
 	return set, len(blamed) > 0
 }
 
-// quotesValue reports whether a message of mysqld is about a value. Many others contain a word such as InnoDB, or a number.
-func quotesValue(message, value string) bool {
+// quotesValue reports whether a message of mysqld is about an option's value. Many others contain a word such as InnoDB,
+// or a number.
+func quotesValue(message, name, value string) bool {
 	message, value = strings.ToLower(message), strings.ToLower(value)
 	isWord := strings.ContainsFunc(value, unicode.IsLetter)
-	return isWord && (strings.Contains(message, "'"+value+"'") || strings.Contains(message, "engine: "+value))
+	isEngine := value != "" && strings.HasSuffix(name, "_engine")
+	return isWord && strings.Contains(message, "'"+value+"'") || isEngine && strings.Contains(message, "engine: "+value)
 }
 
 // available reports whether mysqld can check and take new options.

@@ -2,6 +2,7 @@ package configure
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -108,6 +109,15 @@ type starter struct {
 }
 
 func (s starter) Start(context.Context) error { return s.start() }
+
+// A number passes the check of a storage engine, and fails at the next start.
+func TestNumberAsEngineIsBlamed(t *testing.T) {
+	wanted := setOf("--default-storage-engine=123", "--lock-wait-timeout=123", "--autocommit=1")
+	got, named := withoutBlamed(wanted, nil, errors.New("Unknown/unsupported storage engine: 123; Aborting"))
+	if want := withOption(wanted, "default_storage_engine", ""); !named || !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
 
 // TestOptionTravelsUnlessMysqldNamesIt mixes failures that have nothing to do with options with those that name one.
 func TestOptionTravelsUnlessMysqldNamesIt(t *testing.T) {
