@@ -158,7 +158,7 @@ func TestClusterOptionMistakes(t *testing.T) {
 	if exit, out := e.try("mysqld", "restart", "--pending"); exit != coded.ExitFailed || !strings.Contains(out, coded.CodeClusterOptions) {
 		t.Fatalf("exit code %d: %s", exit, out)
 	}
-	e.config("set @default_storage_engine=123", 0, "keeps its former options")
+	e.config("set @default_storage_engine=123", 0, "keeps its former values")
 	e.config("set @default_storage_engine=", 0)
 	e.ha("mysqld", "restart", "--cancel")
 	if now := e.healthy().Primary; now != all[0] {
