@@ -10,6 +10,8 @@ import (
 
 // A demoted primary acknowledges its successor's commits at once and keeps answering queries.
 // Disabling its semi-sync source, which blocks them for a second, comes later.
+//
+//ha:run mysql=test mariadb=long mysql-9=release alone
 func TestFollowOfADeposedPrimary(t *testing.T) {
 	nodes := mysqltest.Start(t, 3)
 	p, q := mysqltest.Primary(t, 1, nodes...), nodes[1]
@@ -42,6 +44,8 @@ func TestFollowOfADeposedPrimary(t *testing.T) {
 		if st := p.MustStatus(); st.Source.Enabled || st.Replica.SQLState != "Yes" {
 			t.Errorf("%+v", st)
 		}
+		// Left on p, the third server would acknowledge the next round's commit in place of the demoted primary.
+		must(t, nodes[2].Replica.Follow(ctx, q.Source(), true))
 		p, q = q, p
 	}
 }
