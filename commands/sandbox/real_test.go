@@ -38,11 +38,14 @@ var build = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	// The first process builds it. The others then find it up to date, and do not replace it while it is in use.
-	lock, err := lockFile(binary + ".lock")
+	lock, err := os.Create(binary + ".lock")
 	if err != nil {
 		return "", err
 	}
 	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return "", err
+	}
 	cmd := exec.Command("go", "build", "-buildvcs=false", "-o", binary, "ha")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -50,19 +53,6 @@ var build = sync.OnceValues(func() (string, error) {
 	}
 	return binary, nil
 })
-
-// lockFile waits until no other process has locked the file. Closing it releases the lock.
-func lockFile(path string) (*os.File, error) {
-	file, err := os.Create(path)
-	if err != nil {
-		return nil, err
-	}
-	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX); err != nil {
-		file.Close()
-		return nil, err
-	}
-	return file, nil
-}
 
 // binary is set by newTestSandbox.
 var binary string
@@ -85,12 +75,6 @@ func newTestSandbox(t *testing.T, base string) *testSandbox {
 	if binary, err = build(); err != nil {
 		t.Fatal(err)
 	}
-	// The same test may be running on another server, with the same addresses.
-	addresses, err := lockFile(filepath.Join(filepath.Dir(binary), base+".lock"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { addresses.Close() })
 	home, err := os.MkdirTemp("", "hat") // a short path, because it will contain sockets
 	if err != nil {
 		t.Fatal(err)

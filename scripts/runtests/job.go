@@ -76,12 +76,17 @@ func jobKey(r run) string {
 	return r.key()
 }
 
-// queueKey is equal for the jobs that must not overlap: the clusters of one file may use the same addresses.
+// queueKey is equal for the jobs that must not overlap, because they may use the same addresses: the clusters of one
+// file, and the runs of one test on different servers.
 func queueKey(j []run) string {
-	if j[0].phase() == phaseClusters {
-		return j[0].pkg + " " + j[0].file
+	switch r := j[0]; r.phase() {
+	case phaseClusters:
+		return r.pkg + " " + r.file
+	case phaseServers:
+		return r.pkg + " " + r.test
+	default:
+		return jobKey(r)
 	}
-	return jobKey(j[0])
 }
 
 // runner runs jobs, and reports their results.

@@ -233,6 +233,16 @@ func TestSharesDifferAndCoverAll(t *testing.T) {
 	}
 }
 
+func TestRunsOfOneTestDoNotOverlap(t *testing.T) {
+	queue := func(test, server string) string { return queueKey(job{{pkg: "./a", test: test, server: server}}) }
+	if queue("TestA", "mysql") != queue("TestA", "mariadb") {
+		t.Error("one test runs on two servers at once")
+	}
+	if queue("TestA", "mysql") == queue("TestB", "mysql") {
+		t.Error("two tests wait for each other")
+	}
+}
+
 func TestBadDeclarations(t *testing.T) {
 	for _, line := range []string{"mysql", "mysql=often", "postgres=ci", "alone", "none=test lonely"} {
 		if _, err := parseDeclaration(line); err == nil {
