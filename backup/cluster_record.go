@@ -74,6 +74,9 @@ func (r *ClusterRecord) Inherit(old ClusterRecord) {
 	if r.Server == nil {
 		r.Server = old.Server
 	}
+	if old.Line.Current().ID == r.Line.Current().ID {
+		r.Archived = old.Archived
+	}
 }
 
 // decodeRecord returns the zero record unless text is a valid one.

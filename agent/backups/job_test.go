@@ -12,6 +12,7 @@ import (
 	"ha/internal/history"
 	"ha/internal/wire"
 	"ha/mysqlctl"
+	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
 
@@ -47,6 +48,7 @@ func TestLastRecordOfAStoreKeepsWhatARestoreChecks(t *testing.T) {
 	record := backup.RecordOf(s)
 	record.Server = &mysqlctl.Behaviour{TableVariables: map[string]string{"character_set_server": "latin1"}}
 	record.Differed["removed"] = record.At
+	record.Archived = gtid.MustParse("3e11fa47-71ca-11e1-9e33-c80aa9429562:1-9")
 	if err := record.Write(t.Context(), backup.Dir(dir)); err != nil {
 		t.Fatal(err)
 	}
@@ -60,5 +62,8 @@ func TestLastRecordOfAStoreKeepsWhatARestoreChecks(t *testing.T) {
 	}
 	if last.Server == nil || last.Differed["removed"].IsZero() {
 		t.Errorf("the server's options are %v, and the members that differed are %v", last.Server, last.Differed)
+	}
+	if !last.Archived.Equal(record.Archived) {
+		t.Errorf("the logs are archived up to %q, want %q", last.Archived, record.Archived)
 	}
 }

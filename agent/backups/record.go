@@ -99,9 +99,6 @@ func (j *job) record(ctx context.Context, store backup.Store) error {
 	if !j.shared {
 		r.HostBackup = j.cfg.SharedBackup()
 	}
-	if old.Line.Current().ID == own.ID {
-		r.Archived = old.Archived
-	}
 	if j.archiver != nil {
 		if reach, err := j.archiver.Reach(ctx); err == nil {
 			r.Archived = reach.End
