@@ -183,8 +183,10 @@ func withoutBlamed(set, former option.Set, err error) (option.Set, bool) {
 func quotesValue(message, name, value string) bool {
 	message, value = strings.ToLower(message), strings.ToLower(value)
 	isWord := strings.ContainsFunc(value, unicode.IsLetter)
+	quotesWord := isWord && strings.Contains(message, "'"+value+"'")
 	isEngine := value != "" && strings.HasSuffix(name, "_engine")
-	return isWord && strings.Contains(message, "'"+value+"'") || isEngine && strings.Contains(message, "engine: "+value)
+	namesEngine := isEngine && strings.Contains(message, "engine: "+value)
+	return quotesWord || namesEngine
 }
 
 // available reports whether mysqld can check and take new options.
