@@ -40,7 +40,7 @@ func TestSealGently(t *testing.T) {
 				b.md.Forget()
 				b.md.Set(tc.change)
 				var rollback time.Duration
-				b.md.Set(func(f *nodetest.State) { rollback = f.Rollback })
+				b.md.View(func(f *nodetest.State) { rollback = f.Rollback })
 				began := time.Now()
 				a := b.order(raftfsm.Order{Token: tok(1, 11, 1), Op: raftfsm.OpSeal, Gentle: true, EndBlockers: tc.end})
 				limit := switchoverReadOnlyTimeout + 4*nodetest.KillDelay
