@@ -12,6 +12,7 @@ import (
 
 	"ha/commands/sandbox"
 	"ha/internal/coded"
+	"ha/mysqlctl/mysqltest"
 )
 
 // mount makes a stopped node's data directory a mount point, as /var/lib/mysql often is, with the
@@ -108,9 +109,10 @@ func TestMountPoint(t *testing.T) {
 	c.copied(node)
 	t.Logf("rebuilt after %s", time.Since(at).Round(10*time.Millisecond))
 	c.tidy(data)
-	// MariaDB lists lost+found, as it does without ha.
-	if got := c.value(node, "SELECT GROUP_CONCAT(schema_name) FROM information_schema.schemata WHERE schema_name LIKE '%.%'"); got != "" {
-		t.Errorf("mysqld takes ha's directories for schemas: %s", got)
+	const directories = "SELECT GROUP_CONCAT(schema_name) FROM information_schema.schemata WHERE schema_name LIKE '%.%' OR schema_name LIKE '%lost%'"
+	want := mysqltest.ByFlavor(t, "", "#mysql50#lost+found") // MariaDB also lists it without ha
+	if got := c.value(node, directories); got != want {
+		t.Errorf("mysqld takes the directories %q for schemas, want %q", got, want)
 	}
 
 	// An in-place rebuild would delete the operator's file.

@@ -20,6 +20,7 @@ import (
 	"ha/api"
 	"ha/commands/sandbox"
 	"ha/internal/coded"
+	"ha/mysqlctl/mysqltest"
 )
 
 // config runs `ha config` with the words of line. It must exit with exit and print each of want.
@@ -60,17 +61,19 @@ func TestClusterOptions(t *testing.T) {
 	}
 	replica, absent := all[1], all[2]
 
-	// MariaDB's my.cnf names a collation of utf8mb4, which returns when the cluster's is removed.
-	e.config("set @character_set_server=utf8mb4 @collation_server=utf8mb4_bin", 0)
-	e.config("set @character_set_server=UTF8MB4", 0)
-	e.holds("@@global.collation_server = 'utf8mb4_bin'", all...)
+	// MariaDB's my.cnf names a collation of utf8mb4. It returns when the cluster's is removed, and fits no other character set.
+	charset := mysqltest.ByFlavor(t, "utf8mb3", "utf8mb4")
+	e.config("set @character_set_server="+charset+" @collation_server="+charset+"_bin", 0)
+	e.config("set @character_set_server="+strings.ToUpper(charset), 0)
+	e.holds("@@global.collation_server = '"+charset+"_bin'", all...)
 	e.config("set @collation_server=", 0)
-	e.holds("@@global.collation_server LIKE 'utf8mb4%ci'", all...)
+	e.holds("@@global.collation_server = '"+charset+"_general_ci'", all...)
 
 	e.kill(absent, sandbox.KillHost)
-	e.config("set @Wait-Timeout=777 @long_query_time=2 @slow_query_log=1 @character_set_server=ascii @collation_server=ascii_bin @max_connections=500",
-		0, absent+": no answer", "100 (ha.toml)")
-	const changed = "@@global.wait_timeout = 777 AND @@global.slow_query_log AND @@max_connections = 100"
+	ascii := mysqltest.ByFlavor(t, "@character_set_server=ascii", "@character_set_server=ascii @collation_server=ascii_general_ci")
+	e.config("set @Wait-Timeout=777 @long_query_time=2 @slow_query_log=1 @max_connections=500 "+ascii, 0, absent+": no answer", "100 (ha.toml)")
+	const changed = "@@global.wait_timeout = 777 AND @@global.slow_query_log AND @@max_connections = 100" +
+		" AND @@global.collation_server = 'ascii_general_ci'"
 	e.holds(changed, all[:2]...)
 	e.start(absent)
 	e.healthy()
