@@ -20,6 +20,8 @@ func TestFollowOfADeposedPrimary(t *testing.T) {
 	for range 2 {
 		must(t, p.Primary.Fence(ctx))
 		polltest.Eventually(t, enough, "caught up", func() bool { return q.MustStatus().Executed.Contains(p.MustStatus().Executed) })
+		// While MySQL listens to a replica that has left, it takes a second to notice a new one.
+		polltest.Eventually(t, enough, "q's former replicas are gone", func() bool { return len(q.MustStatus().DumpThreads) == 0 })
 		_, err := q.Replica.SealReplica(ctx)
 		must(t, err)
 		must(t, q.Primary.ConfigureSource(ctx, 1))
