@@ -15,7 +15,7 @@ const (
 	// as done if the node replicates, and as failed otherwise.
 	rejoinTimeout = time.Minute
 	// catchUpTimeout is how long after the end of a copy the rebuild's result still depends on whether the rebuilt
-	// node replicates and catches up.
+	// node replicates, catches up and is verified.
 	catchUpTimeout = 10 * time.Minute
 )
 
@@ -97,15 +97,20 @@ func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raft
 		st.Holds = "it has its old data"
 	}
 	since := now.Sub(time.UnixMilli(r.At))
-	if !r.OK || s.KPolicy() == 0 || since > catchUpTimeout || r.Recipient == s.Primary || rejoined(s, r) {
+	if !r.OK || since > catchUpTimeout || r.Recipient == s.Primary || rejoined(s, r) {
 		return
 	}
-	doing, stopped, behind := replicationState(v.Node(r.Recipient).Report, s)
+	report := v.Node(r.Recipient).Report
+	doing, stopped, behind := replicationState(report, s)
 	m, _ := s.Member(r.Recipient)
+	replicates := report != nil && !stopped
+	unverified := report != nil && raftfsm.HasProblem(report, coded.CodeUnverified)
+	beingCompared := replicates && unverified && !s.RowsDiffer(r.Recipient)
 	switch {
-	case m.Follower && !stopped && v.Node(r.Recipient).Report != nil: // a follower never acknowledges, so its rebuild is done once it replicates
-	case s.NoPlaceFor(r.Recipient) && !stopped && !behind && v.Node(r.Recipient).Report != nil: // the node is a spare
-	case since <= rejoinTimeout || behind:
+	case s.KPolicy() == 0 && !unverified:
+	case m.Follower && replicates: // a follower never acknowledges, so its rebuild is done once it replicates
+	case s.NoPlaceFor(r.Recipient) && replicates && !behind && !unverified: // the node is a spare
+	case since <= rejoinTimeout || behind || beingCompared:
 		if doing == noChannel || doing == channelStopped { // normal until the node is ordered to replicate
 			doing = "it is starting to replicate"
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ha/api"
+	"ha/internal/coded"
 	"ha/raftfsm"
 )
 
@@ -54,6 +55,25 @@ func TestRebuildResult(t *testing.T) {
 				t.Errorf("%+v", st)
 			}
 		})
+	}
+}
+
+func TestRebuildWaitsForTheComparisonOfItsCopy(t *testing.T) {
+	at := time.UnixMilli(1_800_000_000_000)
+	report := &raftfsm.Report{Mysqld: raftfsm.MysqldRunning, Replica: &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true},
+		Problems: []raftfsm.Problem{{Code: coded.CodeUnverified}}}
+	v := raftfsm.View{Nodes: []raftfsm.NodeView{{ID: "b", Report: report}}}
+	for name, policy := range map[string]raftfsm.Policy{"with acknowledgements": raftfsm.DefaultPolicy(), "without": {}} {
+		s := raftfsm.State{Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b"}}, Policy: policy, Primary: "a",
+			RebuildResults: []raftfsm.RebuildResult{{Recipient: "b", OK: true, At: at.UnixMilli()}}}
+		result := func() api.RebuildStatus { return RebuildsOf(&s, &v, "", "a", at.Add(2*rejoinTimeout)).Rebuilds[0] }
+		if st := result(); st.Done || !strings.Contains(st.Doing, "being compared") {
+			t.Errorf("%s, during the comparison: %+v", name, st)
+		}
+		s.Gaps = []raftfsm.Gap{{Node: "b", Kind: raftfsm.GapCompared}}
+		if st := result(); !st.Done || st.OK {
+			t.Errorf("%s, after a difference: %+v", name, st)
+		}
 	}
 }
 
