@@ -19,6 +19,9 @@ type AskVerify struct {
 	Outside  bool   `json:"outside,omitempty"`
 	User     string `json:"user,omitempty"`
 	Password string `json:"password,omitempty"`
+	// Suspect is the ID of a member that probably differs. The primary doubts it until it is compared, even if this
+	// comparison fails. It is ignored before level 5.
+	Suspect string `json:"suspect,omitempty"`
 }
 
 // VerifyNote is the progress or result of a comparison.

@@ -40,6 +40,9 @@ var (
 	// uncompared grades a replica of a primary that may have lost a change in a crash. The doubt is about the primary,
 	// so the replica may replace it.
 	uncompared = grades{UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
+	// suspected grades a replica that may lack a change. It has usually been the primary with these rows, so that
+	// promoting it is better than having no primary.
+	suspected = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
 	// shrunk grades a replica that has lost transactions and is fetching them again.
 	shrunk = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
 	// filteredSource grades a replica of a primary that keeps some schemas out of its binary log.
@@ -70,6 +73,21 @@ var replicaProblems = map[string]grades{
 	coded.CodeNoSemisync:    cannotServe,
 	coded.CodeBinlogFormat:  {UsePromote: avoid, UseCutover: avoid},
 	coded.CodeBinlogError:   {UsePromote: avoid, UseCutover: avoid},
+}
+
+// grade says how serious a gap is for a use.
+func (g Gap) grade(use Use) grade {
+	switch {
+	case g.differs() && use == UseArchive:
+		return unfit // an update that changes nothing on this replica is missing from its binary log
+	case g.IsPrecaution():
+		return uncompared[use]
+	case g.Kind == GapSuspected:
+		return suspected[use]
+	case g.AffectsRows():
+		return lacksRows[use]
+	}
+	return lacksTables[use]
 }
 
 // defect returns the worst known defect of a member's data for a use. It does not check whether the member
@@ -114,15 +132,7 @@ func (d *judge) defect(id NodeID, use Use) (worst Refusal, g grade) {
 		found(incomplete[use], coded.CodeGTIDShrunk, "has lost transactions that it wrote as the primary, and cannot receive them again: "+skipped.String())
 	}
 	if gap, ok := d.gapOf(id); ok {
-		h := lacksTables[use]
-		if gap.differs() && use == UseArchive {
-			h = unfit // an update that changes nothing on this replica is missing from its binary log
-		} else if gap.IsPrecaution() {
-			h = uncompared[use]
-		} else if gap.AffectsRows() {
-			h = lacksRows[use]
-		}
-		if h > g {
+		if h := gap.grade(use); h > g {
 			code, text := d.describeGap(gap)
 			found(h, code, text)
 		}

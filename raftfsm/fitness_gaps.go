@@ -17,7 +17,7 @@ type Gap struct {
 	Text string  `json:"text"`
 	Kind GapKind `json:"kind,omitempty"`
 	// Load is the time at which the primary noticed the cause, in Unix milliseconds. It identifies the SQL dump of a
-	// GapDump. A GapAhead has it only while it is a precaution after a crash, and no difference has been found.
+	// GapDump. A GapAhead has it only while it is a precaution, and no difference has been found.
 	Load int64 `json:"load,omitempty"`
 }
 
@@ -30,10 +30,12 @@ const (
 	GapDump     GapKind = "dump"     // the member may lack rows of an SQL dump that was loaded on the primary
 	GapCompared GapKind = "compared" // `ha verify --data` has found different rows, of unknown cause
 	GapAhead    GapKind = "ahead"    // the primary may have lacked rows when it was promoted, or lost some in a crash
+	// GapSuspected marks a member that has not been compared, although a crash or another member's result suggests a difference.
+	GapSuspected GapKind = "suspected"
 )
 
-// levelPrecautions is the first level at which the state tells a precaution from a difference.
-const levelPrecautions = 5
+// LevelPrecautions is the first level at which the state tells a precaution from a difference, and knows GapSuspected.
+const LevelPrecautions = 5
 
 // Repair records the end of a difference that was only on one replica. Until then, that replica's binary log may lack
 // updates, and its backups may hold wrong rows.
@@ -48,7 +50,10 @@ func (g Gap) AffectsRows() bool { return g.Kind != GapTables }
 // differs reports whether the member's rows differ for an unknown reason, so that its binary log may lack updates.
 func (g Gap) differs() bool { return g.Kind == GapCompared || g.Kind == GapAhead }
 
-// IsPrecaution reports whether the only doubt is that the primary may have lost a change in a crash. The member has that change.
+// IsUnlogged reports whether the gap is put down to a change that is not in the binary log.
+func (g Gap) IsUnlogged() bool { return g.Kind != GapCompared && g.Kind != GapSuspected }
+
+// IsPrecaution reports whether the only doubt is about the primary, which may have lost a change that the member has.
 func (g Gap) IsPrecaution() bool { return g.Kind == GapAhead && g.Load != 0 }
 
 // RowsDiffer reports whether the state records that a member's rows differ for an unknown reason.
@@ -84,7 +89,7 @@ func (s mutation) applyGaps(c Command) {
 	for _, g := range s.Gaps {
 		switch {
 		case !g.differs() || rowsDiffer(c.Gaps, g.Node):
-		case g.IsPrecaution() && s.At(levelPrecautions): // the rows were equal
+		case g.IsPrecaution() && s.At(LevelPrecautions): // the rows were equal
 		case g.Kind == GapCompared && s.replicaAgrees():
 			s.addRepair(Repair{Node: g.Node, At: c.At})
 		default: // the change may have been on the primary, and then no binary log has it
@@ -124,8 +129,10 @@ func (s mutation) rebaseGaps(unverified bool) {
 		s.setGaps(slices.DeleteFunc(s.Gaps, own))
 		return
 	}
-	if gap, _ := find(s.Gaps, own); gap.IsPrecaution() && !unverified && s.At(levelPrecautions) {
-		s.passPrecaution(gap)
+	gap, _ := find(s.Gaps, own)
+	onlyUncompared := gap.IsPrecaution() || gap.Kind == GapSuspected
+	if onlyUncompared && !unverified && s.At(LevelPrecautions) {
+		s.passDoubt(gap)
 		return
 	}
 	s.Gaps = nil
@@ -137,19 +144,27 @@ func (s mutation) rebaseGaps(unverified bool) {
 	}
 }
 
-// passPrecaution is rebaseGaps for a new primary that has the change which the former one may have lost. The other replicas
-// keep their gaps. Whoever has none has the former primary's rows, and so may lack that change.
-func (s mutation) passPrecaution(own Gap) {
+// passDoubt is rebaseGaps for a new primary that had not been compared with the former one. Whoever has no gap has the
+// former primary's rows, and so is now uncompared. The doubt stays on the side that may lack a change.
+func (s mutation) passDoubt(own Gap) {
+	kind, why := GapSuspected, "the former primary may have lost a change"
+	if own.Kind == GapSuspected {
+		kind, why = GapAhead, s.Name(s.Primary)+" may have lacked a change when it was promoted"
+	}
 	var gaps []Gap
 	for _, m := range s.DataMembers() {
+		if m.ID == s.Primary || m.Follower {
+			continue
+		}
 		gap, known := find(s.Gaps, func(g Gap) bool { return g.Node == m.ID })
-		if !known || !gap.AffectsRows() {
-			gap = Gap{Node: m.ID, Kind: GapDump, Load: own.Load,
-				Text: "the former primary may have lost a change in a crash, and " + m.Name + " has not been compared with " + s.Name(s.Primary) + " yet"}
+		switch {
+		case !known:
+			gap = Gap{Node: m.ID, Kind: kind, Load: own.Load,
+				Text: why + ", and " + m.Name + " has not been compared with " + s.Name(s.Primary) + " yet"}
+		case !gap.AffectsRows(): // equal table names must not end the doubt about its rows
+			gap.Kind, gap.Load = GapDump, own.Load
 		}
-		if m.ID != s.Primary && !m.Follower {
-			gaps = append(gaps, gap)
-		}
+		gaps = append(gaps, gap)
 	}
 	s.setGaps(gaps)
 }
@@ -181,6 +196,8 @@ func (d *judge) describeGap(g Gap) (code, text string) {
 	switch g.Kind {
 	case GapAhead:
 		return coded.CodeUnlogged, "may have rows that the primary lacks: " + g.Text + ". Copy those that are needed to the primary, then run: " + rebuild
+	case GapSuspected:
+		return coded.CodeUnverified, "may not have the primary's data: " + g.Text + ". It is compared automatically"
 	case GapCompared:
 		return coded.CodeUnverified, "does not have the primary's data: " + g.Text +
 			". Repair it and run `ha verify --data` again, or rebuild it with: " + rebuild

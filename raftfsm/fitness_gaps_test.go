@@ -153,9 +153,27 @@ func TestPrecautionAfterACrashBlocksNoFailover(t *testing.T) {
 		t.Fatalf("no node is promoted: %s", d.Why)
 	}
 	p.apply(d.Commit[0])
-	if no := Defect(s, &p.v, "a"); s.Primary != "c" || !strings.Contains(no.Text, "in a crash") {
+	if no := Defect(s, &p.v, "a"); s.Primary != "c" || !strings.Contains(no.Text, "may have lost a change") {
 		t.Errorf("%s was promoted, and the former primary has the defect %+v", s.Primary, no)
 	}
+}
+
+func TestFormerPrimaryCanTakeItsRoleBackBeforeAComparison(t *testing.T) {
+	s, v := healthyThree(t)
+	s.Level = LevelCurrent
+	s.Gaps = []Gap{{Node: "b", Kind: GapAhead, Load: 1}, {Node: "c", Kind: GapAhead, Load: 1}}
+	promote := func(id NodeID, want map[NodeID]grade) {
+		s.Primary, s.PrimaryUUID = id, v.Node(id).Report.ServerUUID
+		s.Epoch++
+		mutation{State: &s}.rebaseGaps(false)
+		for node, want := range want {
+			if got := newJudge(&s, &v).grade(node, UsePromote); got != want || !s.HasGap(node) {
+				t.Errorf("under %s, %s has the grade %d, want %d and a gap: %+v", id, node, got, want, s.Gaps)
+			}
+		}
+	}
+	promote("b", map[NodeID]grade{"a": lastResort, "c": fit})
+	promote("a", map[NodeID]grade{"b": fit, "c": fit})
 }
 
 func TestEqualRowsAfterACrashSpoilNoArchive(t *testing.T) {
@@ -165,9 +183,10 @@ func TestEqualRowsAfterACrashSpoilNoArchive(t *testing.T) {
 		gap   Gap
 		want  int64
 	}{
-		"equal":             {LevelCurrent, precaution, 0},
-		"repaired":          {LevelCurrent, difference, 20},
-		"with older agents": {levelPrecautions - 1, precaution, 20},
+		"equal":               {LevelCurrent, precaution, 0},
+		"no longer suspected": {LevelCurrent, Gap{Node: "b", Kind: GapSuspected, Load: 1}, 0},
+		"repaired":            {LevelCurrent, difference, 20},
+		"with older agents":   {LevelPrecautions - 1, precaution, 20},
 	} {
 		s := State{Level: tc.level, Gaps: []Gap{tc.gap}}
 		mutation{State: &s}.applyGaps(Command{At: 20})

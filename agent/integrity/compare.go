@@ -50,6 +50,10 @@ func (cp *Comparer) Routes(mux *http.ServeMux) {
 func (cp *Comparer) handler(w *Watcher, done func(context.Context, time.Time, api.AskVerify, api.VerifyResult)) http.HandlerFunc {
 	return verify.Notes(func(ctx context.Context, q api.AskVerify, send func(api.VerifyNote)) {
 		began := time.Now()
+		if w != nil && q.Suspect != "" {
+			s := cp.Cluster.CachedState()
+			w.suspectReplica(&s, raftfsm.NodeID(q.Suspect))
+		}
 		var c Comparison
 		if w != nil {
 			c = w.BeginComparison()

@@ -186,7 +186,7 @@ func (w *Watcher) followLoad(ctx context.Context, s *raftfsm.State) {
 		w.update(func(l *ledger) { l.Skipped = "" })
 	}
 	i := w.Integrity()
-	if i.Break == nil && !slices.ContainsFunc(i.Gaps, func(g raftfsm.Gap) bool { return g.Kind != raftfsm.GapCompared }) {
+	if i.Break == nil && !slices.ContainsFunc(i.Gaps, raftfsm.Gap.IsUnlogged) {
 		w.setLoading("")
 		return
 	}

@@ -37,11 +37,20 @@ type suspect struct {
 	Replacing string `json:"replacing,omitempty"`
 }
 
-// endPrecaution makes the gap after a crash count as a difference.
+// endPrecaution makes a gap that only awaited a comparison count as a difference.
 func (x *suspect) endPrecaution() {
+	if x.Kind == raftfsm.GapSuspected {
+		x.Kind, x.Load = raftfsm.GapCompared, 0
+	}
 	if x.Kind == raftfsm.GapAhead {
 		x.Load = 0
 	}
+}
+
+// confirm records the difference that a comparison with the primary has found.
+func (x *suspect) confirm(s *raftfsm.State, primary raftfsm.NodeID, difference string) {
+	x.Text = s.Name(x.Node) + " differs from " + s.Name(primary) + "; first difference: " + difference
+	x.endPrecaution()
 }
 
 // compareTablesLoop compares the primary's table names with the replicas', periodically and before each switchover.
@@ -139,8 +148,8 @@ func (w *Watcher) dropStaleFindings(s *raftfsm.State) {
 	}
 	w.mu.Lock()
 	maps.DeleteFunc(w.tables, func(id raftfsm.NodeID, _ tableDiff) bool {
-		_, member := s.Member(id)
-		return !member || s.Primary != w.cfg.Self
+		m, member := s.Member(id)
+		return !member || m.Follower || s.Primary != w.cfg.Self // a follower's tables are never compared again
 	})
 	w.mu.Unlock()
 	w.dropSuspects(func(x suspect) bool {
@@ -253,10 +262,24 @@ func (w *Watcher) compareAfterCrash(s *raftfsm.State, r *raftfsm.Report) {
 	}
 }
 
-// suspectAfterCrash has the replicas compared with this primary. One that is already in doubt keeps its graver reason.
+// suspectAfterCrash has the replicas compared with this primary.
 func (w *Watcher) suspectAfterCrash(s *raftfsm.State, lost string) error {
+	w.addSuspects(s, w.newSuspects(s, raftfsm.GapAhead, s.Name(w.cfg.Self)+" has crashed and may have lost "+lost))
+	return writeLedger(w.cfg.File, w.findings())
+}
+
+// suspectReplica has a replica compared with this primary, because another member's result suggests that it differs.
+func (w *Watcher) suspectReplica(s *raftfsm.State, id raftfsm.NodeID) {
+	if s.Primary != w.cfg.Self || !s.At(raftfsm.LevelPrecautions) {
+		return
+	}
+	all := w.newSuspects(s, raftfsm.GapSuspected, "another replica's rows suggest a difference from "+s.Name(w.cfg.Self))
+	w.addSuspects(s, slices.DeleteFunc(all, func(x suspect) bool { return x.Node != id }))
+}
+
+// addSuspects adds those that are not in doubt yet. The others keep their reason, which is at least as grave.
+func (w *Watcher) addSuspects(s *raftfsm.State, all []suspect) {
 	w.adoptGaps(s)
-	all := w.newSuspects(s, raftfsm.GapAhead, s.Name(w.cfg.Self)+" has crashed and may have lost "+lost)
 	w.update(func(l *ledger) {
 		for _, x := range all {
 			if !slices.ContainsFunc(l.Suspects, func(known suspect) bool { return known.Node == x.Node }) {
@@ -265,7 +288,6 @@ func (w *Watcher) suspectAfterCrash(s *raftfsm.State, lost string) error {
 		}
 	})
 	w.cfg.Notify()
-	return writeLedger(w.cfg.File, w.findings())
 }
 
 // newSuspects returns the other members as possibly different until their rows are compared with this primary's.
@@ -309,19 +331,16 @@ func (c Comparison) Found(s *raftfsm.State, id raftfsm.NodeID, difference string
 	case difference == "" && !c.loading && w.Integrity().Loading == "" && !w.loadedSince(c.loads):
 		w.dropSuspects(func(x suspect) bool { return x.Node == id })
 	case difference != "" && known >= 0:
-		w.changeSuspect(suspects[known], (*suspect).endPrecaution)
+		w.changeSuspect(suspects[known], func(x *suspect) { x.confirm(s, w.cfg.Self, difference) })
 	case difference != "":
-		x := suspect{Gap: raftfsm.Gap{
-			Node: id,
-			Kind: raftfsm.GapCompared,
-			Text: s.Name(id) + " differs from " + s.Name(w.cfg.Self) + "; first difference: " + difference,
-		}}
+		x := suspect{Gap: raftfsm.Gap{Node: id, Kind: raftfsm.GapCompared}}
+		x.confirm(s, w.cfg.Self, difference)
 		w.update(func(l *ledger) { l.Suspects = append(slices.Clip(l.Suspects), x) })
 	}
 	w.cfg.Notify()
 }
 
-// compareRowsLoop compares this primary's rows with those of members that may differ after a mysqldump file was loaded.
+// compareRowsLoop compares this primary's rows with those of members that may differ.
 func (w *Watcher) compareRowsLoop(ctx context.Context) {
 	due := map[raftfsm.NodeID]time.Time{}
 	for wait.Idle(ctx, recheckEvery) == nil {
@@ -353,14 +372,11 @@ func (w *Watcher) compareRows(ctx context.Context, x suspect) time.Duration {
 	loads := w.findings().DumpLoads
 	differs, err := w.cfg.CompareRows(ctx, m)
 	if err != nil {
-		w.cfg.Log.Info("cannot compare data after a dump was loaded", "member", m.Name, "err", err)
+		w.cfg.Log.Info("cannot compare the data of a member that may differ", "member", m.Name, "err", err)
 		return retryAfterError
 	}
 	if differs != "" {
-		w.changeSuspect(x, func(x *suspect) {
-			x.Text = m.Name + " differs from " + s.Name(w.cfg.Self) + "; first difference: " + differs
-			x.endPrecaution()
-		})
+		w.changeSuspect(x, func(x *suspect) { x.confirm(&s, w.cfg.Self, differs) })
 		return retryAfterDifference
 	}
 	if !w.loadedSince(loads) {

@@ -2,6 +2,7 @@ package integrity
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -163,6 +164,80 @@ func TestDifferenceOutranksThePrecautionAfterACrash(t *testing.T) {
 	if len(precautions) != 1 || precautions[0] != "d" {
 		t.Errorf("gaps: %+v", w.Integrity().Gaps)
 	}
+}
+
+func watcherOf(t *testing.T, self raftfsm.NodeID) *Watcher {
+	return New(Config{Self: self, File: statefile.Integrity.In(t.TempDir()).String(), Log: slog.New(slog.DiscardHandler), Notify: func() {}})
+}
+
+func TestRepairOfAFormerPrimaryThatLostAChangeIsRecorded(t *testing.T) {
+	m := raftfsm.Machine{State: raftfsm.State{Cluster: "x", Level: raftfsm.LevelCurrent, Epoch: 1, Primary: "a", Phase: raftfsm.PhaseRevoke,
+		Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b"}},
+		Gaps:    []raftfsm.Gap{{Node: "b", Kind: raftfsm.GapAhead, Load: 1}}}}
+	index := uint64(100)
+	apply := func(c raftfsm.Command) {
+		index++
+		c.On, c.At = m.State.Version, 20
+		if r := m.Apply(index, c); r.Dropped != "" {
+			t.Fatalf("%s was dropped: %s", c.Kind, r.Dropped)
+		}
+	}
+	apply(raftfsm.Command{Kind: raftfsm.CmdPromote, Epoch: 2, Primary: "b", PrimaryUUID: "bbbbbbbb-0000-0000-0000-000000000000"})
+	w := watcherOf(t, "b")
+	w.adoptGaps(&m.State)
+	w.BeginComparison().Found(&m.State, "a", "shop, table orders")
+	apply(raftfsm.Command{Kind: raftfsm.CmdGaps, Gaps: w.Integrity().Gaps})
+	if !m.State.RowsDiffer("a") {
+		t.Errorf("a was found to differ, but may go on archiving: %+v", m.State.Gaps)
+	}
+	apply(raftfsm.Command{Kind: raftfsm.CmdGaps}) // a was rebuilt
+	if m.State.UnloggedAt == 0 && len(m.State.Repairs) == 0 {
+		t.Error("nothing calls for a new backup, or discredits those of a")
+	}
+}
+
+func TestFollowerKeepsNoGapThatNothingCanEnd(t *testing.T) {
+	s := raftfsm.State{Cluster: "x", Epoch: 1, Primary: "a", Phase: raftfsm.PhaseSettled,
+		Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}, {ID: "c", Follower: true}},
+		Gaps:    []raftfsm.Gap{{Node: "c", Text: "c lacks shop.audit"}}}
+	w := watcherOf(t, "a")
+	w.adoptGaps(&s)
+	w.dropStaleFindings(&s)
+	w.adoptGaps(&s)
+	if gaps := w.Integrity().Gaps; len(gaps) > 0 {
+		t.Errorf("the follower is never compared again, but has %+v", gaps)
+	}
+}
+
+// A former primary is usually down when another replica's result makes it a suspect.
+func TestSuspectIsComparedWhenItReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := raftfsm.State{Level: raftfsm.LevelPrecautions - 1, Primary: "b", Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}, {ID: "c"}}}
+		returns := time.Now().Add(time.Hour)
+		w := watcherOf(t, "b")
+		w.cfg.Server = idleServer{}
+		w.cfg.State = func() (raftfsm.State, <-chan struct{}) { return s, nil }
+		w.cfg.CompareRows = func(context.Context, raftfsm.Member) (string, error) {
+			if time.Now().Before(returns) {
+				return "", errors.New("it does not answer")
+			}
+			return "a row", nil
+		}
+		w.suspectReplica(&s, "a")
+		if gaps := w.Integrity().Gaps; len(gaps) > 0 {
+			t.Fatalf("older agents would get %+v", gaps)
+		}
+		s.Level = raftfsm.LevelPrecautions
+		w.suspectReplica(&s, "a")
+		for _, want := range []raftfsm.GapKind{raftfsm.GapSuspected, raftfsm.GapCompared} {
+			ctx, cancel := context.WithTimeout(t.Context(), 40*time.Minute)
+			w.compareRowsLoop(ctx)
+			cancel()
+			if gaps := w.Integrity().Gaps; len(gaps) != 1 || gaps[0].Node != "a" || gaps[0].Kind != want || len(w.Differences()) > 0 {
+				t.Errorf("want a gap of the kind %q, which blames no unlogged write: %+v", want, gaps)
+			}
+		}
+	})
 }
 
 type idleServer struct{ Server }

@@ -147,7 +147,7 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 		again = retryAfterDifference
 		svc.differedFrom.Store(&p.ID)
 		if mark.Has(datadir.Copied) && mark.Difference == "" {
-			defer svc.compareAllWith(ctx, p)
+			defer svc.compareAllWith(ctx, p, svc.lastDonor())
 		}
 		err = svc.noteDifference(result.Differences[0])
 	case len(result.Open) > 0:
@@ -158,7 +158,7 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 		svc.Log.Info("this node's data matches the primary's", "rows", result.Rows, "took", time.Since(began).Round(time.Millisecond))
 		former := svc.differedFrom.Swap(nil)
 		if former != nil && *former != p.ID && mark.Difference != "" {
-			defer svc.compareAllWith(ctx, p)
+			defer svc.compareAllWith(ctx, p, *former)
 		}
 		err = datadir.Trust(dir, mark)
 		if rebuild.AwaitsComparison(dir) {
@@ -172,11 +172,22 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 }
 
 // compareAllWith has every replica compared with the primary p, which records the results. It is called when this node's
-// result shows that another may differ: the donor of a copy that differs, or the former primary that these rows differed from.
-func (svc *service) compareAllWith(ctx context.Context, p raftfsm.Member) {
-	if _, err := verify.Ask(ctx, svc.Streams, p.Address, api.AskVerify{}, func(api.VerifyNote) {}); err != nil {
+// result makes another a suspect: the donor of a copy that differs, or the former primary that these rows differed from.
+func (svc *service) compareAllWith(ctx context.Context, p raftfsm.Member, suspect raftfsm.NodeID) {
+	ask := api.AskVerify{Suspect: string(suspect)}
+	if _, err := verify.Ask(ctx, svc.Streams, p.Address, ask, func(api.VerifyNote) {}); err != nil {
 		svc.Log.Warn("another replica may differ from the primary: run `ha verify --data`", "err", err)
 	}
+}
+
+// lastDonor returns the member from which this node was last rebuilt, or "".
+func (svc *service) lastDonor() raftfsm.NodeID {
+	for _, r := range svc.Cluster.CachedState().RebuildResults {
+		if r.Recipient == svc.ID {
+			return r.Donor
+		}
+	}
+	return ""
 }
 
 func (svc *service) noteDifference(d api.Difference) error {

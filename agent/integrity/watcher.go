@@ -146,7 +146,7 @@ func (w *Watcher) Integrity() *raftfsm.Integrity {
 func (w *Watcher) Differences() []string {
 	var out []string
 	for _, gap := range w.Integrity().Gaps {
-		if gap.Kind != raftfsm.GapCompared {
+		if gap.IsUnlogged() {
 			out = append(out, gap.Text)
 		}
 	}

@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
 	"ha/commands/sandbox"
+	"ha/internal/coded"
+	"ha/mysqlctl/datadir"
 )
 
 // With rows that are in no binary log, an acker that lost its disk is cloned instead of replaying
@@ -69,6 +72,31 @@ func TestRowsThatAreInNoLog(t *testing.T) {
 	if _, err := os.Stat(old); err != nil {
 		t.Errorf("the old data are gone: %v", err)
 	}
+	e.check()
+}
+
+// A replica that differed from the primary equals its successor, so the former primary has other rows than both.
+func TestFormerPrimaryThatDifferedIsComparedWhenItReturns(t *testing.T) {
+	needsTwoReplicas(t)
+	e := newE2E(t, "127.0.119.0")
+	st := e.healthy()
+	marked := replicasOf(st)[0]
+	e.asRoot(st.Primary, "CREATE TABLE app.early (id INT PRIMARY KEY)", "SET sql_log_bin = 0", "INSERT INTO app.early VALUES (1)", "SET sql_log_bin = 1")
+	e.must(datadir.Distrust(filepath.Join(e.NodeDir(marked), "data"), "it had a replication filter"))
+	e.issue(coded.CodeUnverified, "first difference: app, table early", true)
+
+	e.load.Pause() // a waiting commit would be another reason to compare or rebuild the former primary
+	e.kill(st.Primary, sandbox.KillHost)
+	e.eventually(time.Minute, marked+" equals the new primary", func() (bool, string) {
+		now := e.status()
+		return now.Primary != st.Primary && slices.Contains(now.AckSet, marked), fmt.Sprint(now.Primary, now.AckSet, now.Issues)
+	})
+	e.start(st.Primary)
+	e.issue(coded.CodeUnverified, st.Primary+" differs from", true)
+
+	copies{e}.must(0, "rebuild", "--node", st.Primary, "--from", "best", "--wait", "90s")
+	e.load.Resume()
+	e.issue(coded.CodeUnverified, "", false)
 	e.check()
 }
 
