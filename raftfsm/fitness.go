@@ -307,6 +307,9 @@ func (d *judge) fitToOverwrite(m Member) Refusal {
 		return m.refusal(coded.CodeUnlogged,
 			"may have the only copy of tables that were never replicated (ha status lists them): "+
 				"a normal rebuild retains them, but an in-place rebuild would lose them")
+	case d.mayHaveOwnWrites(m.ID):
+		return m.refusal(coded.CodeUnverified,
+			"may have rows that the primary lacks: a normal rebuild retains them, but an in-place rebuild would lose them")
 	}
 	for _, o := range d.s.DataMembers() {
 		if o.ID != m.ID && o.ID != d.s.Primary && d.fitness(o.ID, UseDonate).Code == "" {

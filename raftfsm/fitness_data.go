@@ -41,8 +41,8 @@ var (
 	// so the replica may replace it.
 	uncompared = grades{UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
 	// suspected grades a replica that may lack a change. It has usually been the primary with these rows, so that
-	// promoting it is better than having no primary.
-	suspected = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
+	// promoting it is better than having no primary. As the only acker of a commit, it would be the only successor.
+	suspected = grades{UseAck: avoid, UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
 	// shrunk grades a replica that has lost transactions and is fetching them again.
 	shrunk = grades{UsePromote: lastResort, UseCutover: unfit, UseDonate: unfit, UseBackup: unfit}
 	// filteredSource grades a replica of a primary that keeps some schemas out of its binary log.

@@ -121,48 +121,45 @@ func (s mutation) setGaps(gaps []Gap) {
 	}
 }
 
-// rebaseGaps updates State.Gaps after a promotion. If the new primary may itself lack rows, every other member
-// is marked as possibly different from it.
-func (s mutation) rebaseGaps(unverified bool) {
-	own := func(g Gap) bool { return g.Node == s.Primary }
-	if !unverified && !slices.ContainsFunc(s.Gaps, func(g Gap) bool { return own(g) && g.AffectsRows() }) {
-		s.setGaps(slices.DeleteFunc(s.Gaps, own))
-		return
-	}
-	gap, _ := find(s.Gaps, own)
-	onlyUncompared := gap.IsPrecaution() || gap.Kind == GapSuspected
-	if onlyUncompared && !unverified && s.At(LevelPrecautions) {
-		s.passDoubt(gap)
-		return
-	}
-	s.Gaps = nil
-	for _, m := range s.DataMembers() {
-		if m.ID != s.Primary && !m.Follower {
-			s.Gaps = append(s.Gaps, Gap{Node: m.ID, Kind: GapAhead,
-				Text: s.Name(s.Primary) + " was promoted although it lacked rows, and " + m.Name + " has not been compared with it yet"})
-		}
+// rebaseGaps updates State.Gaps after the promotion c. They describe differences from the former primary, and a member
+// without one is only taken to have that primary's rows. If there is a doubt whether the new primary has them too, every
+// member needs a gap until it is compared.
+func (s mutation) rebaseGaps(c Command, former NodeID) {
+	isOwn := func(g Gap) bool { return g.Node == s.Primary }
+	own, _ := find(s.Gaps, isOwn)
+	name := s.Name(s.Primary)
+	precise := s.At(LevelPrecautions) && !c.Unverified
+	// Such a member may be the one that has the new primary's rows.
+	anotherDiffers := slices.ContainsFunc(s.Gaps, func(g Gap) bool { return !g.IsUnlogged() })
+	switch {
+	case precise && own.IsPrecaution():
+		s.doubtOthers(Gap{Kind: GapSuspected, Load: own.Load, Text: name + " has replaced a primary that may have lost a change"})
+	case precise && own.Kind == GapSuspected:
+		s.doubtOthers(Gap{Kind: GapAhead, Load: own.Load, Text: name + " may have lacked a change when it was promoted"})
+	case c.Unverified || own.AffectsRows():
+		s.Gaps = nil
+		s.doubtOthers(Gap{Kind: GapAhead, Text: name + " was promoted although it lacked rows"})
+	case precise && anotherDiffers && former != s.Primary:
+		s.doubtOthers(Gap{Kind: GapSuspected, Load: c.At, Text: name + " was promoted while a replica's rows were in doubt"})
+	default:
+		s.setGaps(slices.DeleteFunc(s.Gaps, isOwn))
 	}
 }
 
-// passDoubt is rebaseGaps for a new primary that had not been compared with the former one. Whoever has no gap has the
-// former primary's rows, and so is now uncompared. The doubt stays on the side that may lack a change.
-func (s mutation) passDoubt(own Gap) {
-	kind, why := GapSuspected, "the former primary may have lost a change"
-	if own.Kind == GapSuspected {
-		kind, why = GapAhead, s.Name(s.Primary)+" may have lacked a change when it was promoted"
-	}
+// doubtOthers gives each replica without a gap the one in doubt, and removes the primary's.
+func (s mutation) doubtOthers(doubt Gap) {
 	var gaps []Gap
 	for _, m := range s.DataMembers() {
-		if m.ID == s.Primary || m.Follower {
-			continue
-		}
 		gap, known := find(s.Gaps, func(g Gap) bool { return g.Node == m.ID })
 		switch {
+		case m.ID == s.Primary, m.Follower && !known:
+			continue
 		case !known:
-			gap = Gap{Node: m.ID, Kind: kind, Load: own.Load,
-				Text: why + ", and " + m.Name + " has not been compared with " + s.Name(s.Primary) + " yet"}
+			gap = doubt
+			gap.Node = m.ID
+			gap.Text += ", and " + m.Name + " has not been compared with it yet"
 		case !gap.AffectsRows(): // equal table names must not end the doubt about its rows
-			gap.Kind, gap.Load = GapDump, own.Load
+			gap.Kind, gap.Load = GapDump, doubt.Load
 		}
 		gaps = append(gaps, gap)
 	}
@@ -188,6 +185,22 @@ func (d *judge) gapOf(id NodeID) (Gap, bool) {
 		gaps = slices.Concat(i.Gaps, gaps)
 	}
 	return find(gaps, func(g Gap) bool { return g.Node == id })
+}
+
+// mayHaveOwnWrites reports whether a member's gap may consist of rows that clients wrote, and that the primary lacks.
+func (d *judge) mayHaveOwnWrites(id NodeID) bool {
+	gap, found := d.gapOf(id)
+	return gap.Kind == GapAhead || found && !gap.IsUnlogged() && id == d.s.formerPrimary()
+}
+
+// formerPrimary returns the last primary before the present one, or "".
+func (s *State) formerPrimary() NodeID {
+	for _, epoch := range slices.Backward(s.History) {
+		if epoch.Primary != s.Primary {
+			return epoch.Primary
+		}
+	}
+	return ""
 }
 
 // describeGap returns an error code and a description of the difference. The text follows the member's name.

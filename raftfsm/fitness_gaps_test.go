@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -163,9 +164,10 @@ func TestFormerPrimaryCanTakeItsRoleBackBeforeAComparison(t *testing.T) {
 	s.Level = LevelCurrent
 	s.Gaps = []Gap{{Node: "b", Kind: GapAhead, Load: 1}, {Node: "c", Kind: GapAhead, Load: 1}}
 	promote := func(id NodeID, want map[NodeID]grade) {
+		former := s.Primary
 		s.Primary, s.PrimaryUUID = id, v.Node(id).Report.ServerUUID
 		s.Epoch++
-		mutation{State: &s}.rebaseGaps(false)
+		mutation{State: &s}.rebaseGaps(Command{}, former)
 		for node, want := range want {
 			if got := newJudge(&s, &v).grade(node, UsePromote); got != want || !s.HasGap(node) {
 				t.Errorf("under %s, %s has the grade %d, want %d and a gap: %+v", id, node, got, want, s.Gaps)
@@ -174,6 +176,53 @@ func TestFormerPrimaryCanTakeItsRoleBackBeforeAComparison(t *testing.T) {
 	}
 	promote("b", map[NodeID]grade{"a": lastResort, "c": fit})
 	promote("a", map[NodeID]grade{"b": fit, "c": fit})
+}
+
+// Whatever is compared and promoted, two members that were found to differ never both pass for equal to the primary.
+func TestKnownDifferenceSurvivesChangesOfPrimary(t *testing.T) {
+	ids := []NodeID{"a", "b", "c", "d"}
+	for seed := range uint64(2000) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		s := State{Level: LevelCurrent, Primary: "a"}
+		rows := map[NodeID]int{}
+		for _, id := range ids {
+			s.Members = append(s.Members, Member{ID: id, Name: string(id)})
+			rows[id] = random.IntN(2)
+		}
+		var different [][2]NodeID
+		for step := range int64(12) {
+			id, former := ids[random.IntN(len(ids))], s.Primary
+			others := slices.DeleteFunc(slices.Clone(s.Gaps), func(g Gap) bool { return g.Node == id })
+			switch {
+			case id == former || random.IntN(3) == 0:
+				s.Primary = id
+				mutation{State: &s}.rebaseGaps(Command{At: step + 1}, former)
+			case rows[id] == rows[former]:
+				mutation{State: &s}.applyGaps(Command{Gaps: others})
+			default:
+				different = append(different, [2]NodeID{id, former})
+				mutation{State: &s}.applyGaps(Command{Gaps: append(others, Gap{Node: id, Kind: GapCompared})})
+			}
+			for _, pair := range different {
+				if !s.HasGap(pair[0]) && !s.HasGap(pair[1]) {
+					t.Fatalf("seed %d, step %d: %v differ, but %s has only the gaps %+v", seed, step, pair, s.Primary, s.Gaps)
+				}
+			}
+		}
+	}
+}
+
+func TestFormerPrimaryThatDiffersKeepsItsOldData(t *testing.T) {
+	s, v := healthyThree(t)
+	s.History = []EpochRecord{{Primary: "b"}, {Primary: "a"}, {Primary: "a"}}
+	for node, keeps := range map[NodeID]bool{"b": true, "c": false} {
+		s.Gaps = []Gap{{Node: node, Kind: GapCompared}}
+		m, _ := s.Member(node)
+		d := newJudge(&s, &v)
+		if refusal := d.fitToOverwrite(m); d.mayHaveOwnWrites(node) != keeps || (refusal.Code != "") != keeps {
+			t.Errorf("%s: want its old data kept: %v; an in-place rebuild gets %+v", node, keeps, refusal)
+		}
+	}
 }
 
 func TestEqualRowsAfterACrashSpoilNoArchive(t *testing.T) {
@@ -298,7 +347,7 @@ func TestPrecautionKeepsTheOrderOfCandidates(t *testing.T) {
 func TestEqualRowsAfterACrashAndAFailoverSpoilNoArchive(t *testing.T) {
 	s := State{Level: LevelCurrent, Primary: "b", Members: []Member{{ID: "a"}, {ID: "b"}, {ID: "c"}},
 		Gaps: []Gap{{Node: "b", Kind: GapAhead, Load: 1}, {Node: "c", Kind: GapAhead, Load: 1}}}
-	mutation{State: &s}.rebaseGaps(false)
+	mutation{State: &s}.rebaseGaps(Command{}, "a")
 	rest := slices.DeleteFunc(slices.Clone(s.Gaps), func(g Gap) bool { return g.Node == "c" })
 	mutation{State: &s}.applyGaps(Command{At: 20, Gaps: rest})
 	if s.UnloggedAt != 0 {

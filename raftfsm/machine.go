@@ -271,6 +271,7 @@ func (s mutation) promote(index uint64, c Command) string {
 		s.History = slices.Delete(s.History, 0, n)
 	}
 	s.Epoch = c.Epoch
+	former := s.Primary
 	s.Primary = c.Primary
 	s.PrimaryUUID = c.PrimaryUUID
 	s.Ackers = sortAckers(c.Ackers)
@@ -286,7 +287,7 @@ func (s mutation) promote(index uint64, c Command) string {
 		}
 	}
 	s.adoptPrimary(index)
-	s.rebaseGaps(c.Unverified)
+	s.rebaseGaps(c, former)
 	if c.Lossy && s.At(levelBreaks) {
 		s.LossAt = c.At
 	}

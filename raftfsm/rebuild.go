@@ -247,8 +247,8 @@ func (d rebuildPlanner) run(lease Rebuild, n *NodeView, m Member) {
 		case rb.Done:
 			d.endRebuild(lease.Recipient, "")
 		case rb.Phase == CopyReady: // replacing the data needs a separate order, so that a canceled rebuild replaces nothing
-			gap, _ := d.gapOf(m.ID)
-			d.ensure(Order{To: m.ID, Op: OpSwap, Lease: lease.Index, KeepOld: d.s.Policy.RebuildKeepOld || gap.Kind == GapAhead})
+			keepOld := d.s.Policy.RebuildKeepOld || d.mayHaveOwnWrites(m.ID)
+			d.ensure(Order{To: m.ID, Op: OpSwap, Lease: lease.Index, KeepOld: keepOld})
 			d.endIfOrderFailed(lease, n, OpSwap)
 		case rb.Phase == CopyRunning && lost != "":
 			d.endRebuild(lease.Recipient, lost)

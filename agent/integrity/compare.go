@@ -205,7 +205,7 @@ func recordComparison(c Comparison, s *raftfsm.State, q api.AskVerify, result ap
 		// Ignore differences in MEMORY tables, because they can be reloaded without a rebuild.
 		i := slices.IndexFunc(result.Differences, func(d api.Difference) bool { return of(d) && !strings.EqualFold(d.Engine, "MEMORY") })
 		switch {
-		case s.External != nil || m.Follower:
+		case s.External != nil, m.Follower && i >= 0: // a follower may lack rows on purpose
 		case i >= 0:
 			c.Found(s, m.ID, result.Differences[i].Schema+", "+result.Differences[i].Object)
 		case len(q.Tables) == 0 && !slices.ContainsFunc(result.Open, of):

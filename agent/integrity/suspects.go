@@ -102,7 +102,9 @@ func (w *Watcher) compareAll(ctx context.Context, s *raftfsm.State) bool {
 		if now, _ := w.cfg.State(); now.Request != nil {
 			return false
 		}
-		if _, rebuilding := s.Rebuild(m.ID); m.ID != w.cfg.Self && !m.Follower && !rebuilding {
+		_, rebuilding := s.Rebuild(m.ID)
+		exempt := m.Follower && !s.HasGap(m.ID) // a follower may lack tables on purpose, but only a comparison ends a gap
+		if m.ID != w.cfg.Self && !exempt && !rebuilding {
 			_ = w.compareTables(ctx, m) // on error, earlier findings remain
 		}
 	}
@@ -148,8 +150,8 @@ func (w *Watcher) dropStaleFindings(s *raftfsm.State) {
 	}
 	w.mu.Lock()
 	maps.DeleteFunc(w.tables, func(id raftfsm.NodeID, _ tableDiff) bool {
-		m, member := s.Member(id)
-		return !member || m.Follower || s.Primary != w.cfg.Self // a follower's tables are never compared again
+		_, member := s.Member(id)
+		return !member || s.Primary != w.cfg.Self
 	})
 	w.mu.Unlock()
 	w.dropSuspects(func(x suspect) bool {

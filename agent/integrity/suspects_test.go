@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ha/api"
 	"ha/internal/statefile"
 	"ha/raftfsm"
 )
@@ -196,20 +197,22 @@ func TestRepairOfAFormerPrimaryThatLostAChangeIsRecorded(t *testing.T) {
 	}
 }
 
-func TestFollowerKeepsNoGapThatNothingCanEnd(t *testing.T) {
+func TestComparisonEndsTheGapOfAFollower(t *testing.T) {
 	s := raftfsm.State{Cluster: "x", Epoch: 1, Primary: "a", Phase: raftfsm.PhaseSettled,
-		Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}, {ID: "c", Follower: true}},
-		Gaps:    []raftfsm.Gap{{Node: "c", Text: "c lacks shop.audit"}}}
+		Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b", Follower: true}, {ID: "c", Name: "c", Follower: true}},
+		Gaps:    []raftfsm.Gap{{Node: "b", Kind: raftfsm.GapCompared}, {Node: "c", Text: "c lacks shop.audit"}}}
 	w := watcherOf(t, "a")
+	w.cfg.Server = idleServer{}
+	w.cfg.State = func() (raftfsm.State, <-chan struct{}) { return s, nil }
+	w.cfg.CompareTables = func(context.Context, raftfsm.Member) (lacks, extra string, err error) { return "", "", nil }
 	w.adoptGaps(&s)
-	w.dropStaleFindings(&s)
-	w.adoptGaps(&s)
+	w.compareAll(t.Context(), &s)
+	recordComparison(w.BeginComparison(), &s, api.AskVerify{}, api.VerifyResult{Nodes: []string{"b"}})
 	if gaps := w.Integrity().Gaps; len(gaps) > 0 {
-		t.Errorf("the follower is never compared again, but has %+v", gaps)
+		t.Errorf("the followers are equal, but have %+v", gaps)
 	}
 }
 
-// A former primary is usually down when another replica's result makes it a suspect.
 func TestSuspectIsComparedWhenItReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := raftfsm.State{Level: raftfsm.LevelPrecautions - 1, Primary: "b", Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}, {ID: "c"}}}
@@ -241,6 +244,8 @@ func TestSuspectIsComparedWhenItReturns(t *testing.T) {
 }
 
 type idleServer struct{ Server }
+
+func (idleServer) DumpLoads(context.Context) (int64, error) { return 0, nil }
 
 func (idleServer) UnloggedSessions(context.Context) ([]string, error) { return nil, nil }
 

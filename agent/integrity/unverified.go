@@ -147,7 +147,7 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 		again = retryAfterDifference
 		svc.differedFrom.Store(&p.ID)
 		if mark.Has(datadir.Copied) && mark.Difference == "" {
-			defer svc.compareAllWith(ctx, p, svc.lastDonor())
+			defer svc.compareAllWith(ctx, p)
 		}
 		err = svc.noteDifference(result.Differences[0])
 	case len(result.Open) > 0:
@@ -156,10 +156,7 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 		err = svc.noteOpen(doubted, "its rows are equal, but "+purgeErr.Error())
 	default:
 		svc.Log.Info("this node's data matches the primary's", "rows", result.Rows, "took", time.Since(began).Round(time.Millisecond))
-		former := svc.differedFrom.Swap(nil)
-		if former != nil && *former != p.ID && mark.Difference != "" {
-			defer svc.compareAllWith(ctx, p, *former)
-		}
+		svc.differedFrom.Store(nil)
 		err = datadir.Trust(dir, mark)
 		if rebuild.AwaitsComparison(dir) {
 			err = errors.Join(err, xtra.Place{DataDir: dir}.SetCompared())
@@ -172,9 +169,9 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 }
 
 // compareAllWith has every replica compared with the primary p, which records the results. It is called when this node's
-// result makes another a suspect: the donor of a copy that differs, or the former primary that these rows differed from.
-func (svc *service) compareAllWith(ctx context.Context, p raftfsm.Member, suspect raftfsm.NodeID) {
-	ask := api.AskVerify{Suspect: string(suspect)}
+// copy differs, which makes its donor a suspect.
+func (svc *service) compareAllWith(ctx context.Context, p raftfsm.Member) {
+	ask := api.AskVerify{Suspect: string(svc.lastDonor())}
 	if _, err := verify.Ask(ctx, svc.Streams, p.Address, ask, func(api.VerifyNote) {}); err != nil {
 		svc.Log.Warn("another replica may differ from the primary: run `ha verify --data`", "err", err)
 	}

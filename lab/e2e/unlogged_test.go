@@ -96,7 +96,11 @@ func TestFormerPrimaryThatDifferedIsComparedWhenItReturns(t *testing.T) {
 
 	copies{e}.must(0, "rebuild", "--node", st.Primary, "--from", "best", "--wait", "90s")
 	e.load.Resume()
-	e.issue(coded.CodeUnverified, "", false)
+	e.healthy()
+	e.wait(20 * time.Second) // old data that need not be kept are deleted by then
+	if _, err := os.Stat(filepath.Join(e.NodeDir(st.Primary), "data.old")); err != nil {
+		t.Errorf("the only copy of the row is gone: %v", err)
+	}
 	e.check()
 }
 
