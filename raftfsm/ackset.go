@@ -155,14 +155,15 @@ func (d ackPlanner) goneAfter(n *NodeView) time.Duration {
 	return d.s.Policy.AckerGone
 }
 
-// redundant reports whether a member is not needed as an acker: its data have a defect, and enough ackers
-// without defects are attached and will stay in the ack set.
+// redundant reports whether a member is not needed as an acker: its data are in doubt or have a defect, and enough
+// ackers with a lesser drawback are attached and will stay in the ack set.
 func (d ackPlanner) redundant(p *NodeView, id NodeID) bool {
 	if d.grade(id, UseAck) != avoid {
 		return false
 	}
+	own := d.drawbackUnder(d.s.Primary, id)
 	better := slices.DeleteFunc(d.healthyAckers(p), func(a Acker) bool {
-		return d.grade(a.Node, UseAck) != fit || d.shouldLeave(p, a)
+		return d.drawbackUnder(d.s.Primary, a.Node) >= own || d.shouldLeave(p, a)
 	})
 	return len(better) >= max(1, d.s.KPolicy())
 }

@@ -35,25 +35,40 @@ func Spare(s *State, v *View, id NodeID) bool {
 	return s.NoPlaceFor(id) && Fitness(s, v, id, UseAck).Code == ""
 }
 
-// drawback ranks the members that compete for a place in a limited ack set. Lower is better.
+// drawback ranks the members that compete for a place in the ack set. Lower is better.
 type drawback int
 
 const (
-	noDrawback drawback = iota
-	sameZone            // the loss of the primary's zone would lose the commits that only this member has acknowledged
-	defective           // a failover could not use the commits that only this member has acknowledged
-	failing             // the member is about to leave the ack set
+	noDrawback      drawback = iota
+	inDoubt                  // a failover would use the commits that only this member has acknowledged as a last resort
+	sameZone                 // the loss of the primary's zone would lose the commits that only this member has acknowledged
+	sameZoneInDoubt          // both of the above
+	defective                // a failover could not use the commits that only this member has acknowledged
+	failing                  // the member is about to leave the ack set
 )
 
 // drawbackUnder returns the drawback that a working member has as an acker of the given primary.
 func (d *judge) drawbackUnder(primary, id NodeID) drawback {
-	switch p, _ := d.s.Member(primary); {
-	case d.grade(id, UseAck) != fit:
+	p, _ := d.s.Member(primary)
+	local := p.Zone != "" && !apart(d.s, primary, id)
+	avoided := d.grade(id, UseAck) == avoid
+	switch {
+	case !d.protectsCommits(id):
 		return defective
-	case p.Zone != "" && !apart(d.s, primary, id):
+	case local && avoided:
+		return sameZoneInDoubt
+	case local:
 		return sameZone
+	case avoided:
+		return inDoubt
 	}
 	return noDrawback
+}
+
+// protectsCommits reports whether a member's data let a failover use the commits that only this member has acknowledged.
+func (d *judge) protectsCommits(id NodeID) bool {
+	asAcker := d.grade(id, UseAck)
+	return asAcker == fit || asAcker == avoid && d.grade(id, UsePromote) != unfit
 }
 
 // drawbackOf returns a member's drawback as an acker of the current primary.

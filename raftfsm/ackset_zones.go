@@ -16,7 +16,7 @@ func zoneFull(s *State, id NodeID) bool {
 	return local < len(s.Ackers) && local >= s.KPolicy()-1
 }
 
-// usableAckers returns the attached ackers other than except that are fit and can stay in the ack set.
+// usableAckers returns the attached ackers other than except that protect commits and can stay in the ack set.
 func (d ackPlanner) usableAckers(p *NodeView, except NodeID) (local, remote []Acker) {
 	if d.s.K > 0 && d.stalled() {
 		return nil, nil
@@ -24,7 +24,7 @@ func (d ackPlanner) usableAckers(p *NodeView, except NodeID) (local, remote []Ac
 	for _, a := range d.attached() {
 		n := d.v.Node(a.Node)
 		switch {
-		case a.Node == except || d.broken(p, a.Node) || d.needsNewLog(p, a.Node) || d.grade(a.Node, UseAck) != fit:
+		case a.Node == except || d.broken(p, a.Node) || d.needsNewLog(p, a.Node) || !d.protectsCommits(a.Node):
 		case d.fresh(n) && (n.Report.Stopping || n.Report.Mysqld == MysqldDown):
 		case apart(d.s, d.s.Primary, a.Node):
 			remote = append(remote, a)
@@ -94,7 +94,7 @@ func (d ackPlanner) needsNewLog(p *NodeView, id NodeID) bool {
 
 // withinZoneLimit returns the members of able that may be in the first ack set of a new primary, along with chained.
 func (d failoverPlanner) withinZoneLimit(primary NodeID, able, chained []Acker) []Acker {
-	remote := func(a Acker) bool { return apart(d.s, primary, a.Node) && d.grade(a.Node, UseAck) == fit }
+	remote := func(a Acker) bool { return apart(d.s, primary, a.Node) && d.protectsCommits(a.Node) }
 	if !WantsTwoZones(d.s, primary) || !slices.ContainsFunc(slices.Concat(able, chained), remote) {
 		return able
 	}

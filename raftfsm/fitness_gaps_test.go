@@ -311,6 +311,79 @@ func TestReplicaThatLacksRowsAcknowledgesOnlyIfNeeded(t *testing.T) {
 	}
 }
 
+// A replica that is only suspected can still be promoted, so it protects commits better than one that differs, or
+// than one in the primary's zone.
+func TestRankOfASuspectedAcker(t *testing.T) {
+	suspect := func(id NodeID) Gap { return Gap{Node: id, Kind: GapSuspected, Load: 1} }
+	differs := Gap{Node: "c", Kind: GapCompared}
+	for name, tc := range map[string]struct {
+		gaps  []Gap
+		zones [3]string
+		want  []NodeID // the ackers that stay
+	}{
+		"beside a fit one":             {gaps: []Gap{suspect("b")}, want: []NodeID{"c"}},
+		"beside another suspect":       {gaps: []Gap{suspect("b"), suspect("c")}, want: []NodeID{"b", "c"}},
+		"beside one that differs":      {gaps: []Gap{suspect("b"), differs}, want: []NodeID{"b"}},
+		"as the only remote one":       {gaps: []Gap{suspect("b")}, zones: [3]string{"x", "y", "x"}, want: []NodeID{"b"}},
+		"beside a fit remote one":      {gaps: []Gap{suspect("b")}, zones: [3]string{"x", "y", "z"}, want: []NodeID{"c"}},
+		"local, and the other differs": {gaps: []Gap{suspect("b"), differs}, zones: [3]string{"x", "x", "y"}, want: []NodeID{"b"}},
+		"in the only zone":             {gaps: []Gap{suspect("b")}, zones: [3]string{"x", "x", "x"}, want: []NodeID{"c"}},
+	} {
+		s, v := ackersWithGaps(t, tc.gaps, tc.zones)
+		if got := stayingAckers(&s, &v); !slices.Equal(got, tc.want) {
+			t.Errorf("%s: %v stay in the ack set, want %v", name, got, tc.want)
+		}
+	}
+}
+
+func TestNoAckerBlocksAFailoverNeedlessly(t *testing.T) {
+	gapsOf := func(id NodeID) [][]Gap {
+		all := [][]Gap{nil, {{Node: id, Kind: GapAhead, Load: 1}}}
+		for _, kind := range []GapKind{GapTables, GapDump, GapCompared, GapAhead, GapSuspected} {
+			all = append(all, []Gap{{Node: id, Kind: kind}})
+		}
+		return all
+	}
+	for _, zones := range [][3]string{{}, {"x", "x", "x"}, {"x", "x", "y"}, {"x", "y", "y"}, {"x", "y", "z"}} {
+		for _, b := range gapsOf("b") {
+			for _, c := range gapsOf("c") {
+				s, v := ackersWithGaps(t, slices.Concat(b, c), zones)
+				blocks := func(id NodeID) bool { return newJudge(&s, &v).grade(id, UsePromote) == unfit }
+				staying := stayingAckers(&s, &v)
+				avoidable := !blocks("b") || !blocks("c")
+				if len(staying) == 0 || avoidable && slices.ContainsFunc(staying, blocks) {
+					t.Errorf("zones %v, gaps %+v: %v stay in the ack set", zones, s.Gaps, staying)
+				}
+			}
+		}
+	}
+}
+
+// ackersWithGaps returns a cluster whose replicas b and c both acknowledge.
+func ackersWithGaps(t *testing.T, gaps []Gap, zones [3]string) (State, View) {
+	s, v := healthyThree(t)
+	s.Level, s.Gaps, s.Policy.SpreadZones = LevelCurrent, gaps, true
+	s.Ackers, s.K = []Acker{{Node: "b", ServerUUID: uuidB}, {Node: "c", ServerUUID: uuidC}}, 1
+	v.Node("a").Report.Attached = uuids(s.Ackers)
+	for i, zone := range zones {
+		s.Members[i].Zone = zone
+	}
+	for _, a := range s.Ackers {
+		channel := v.Node(a.Node).Report.Replica
+		channel.Ack, channel.SourceUUID = true, s.PrimaryUUID
+	}
+	return s, v
+}
+
+func stayingAckers(s *State, v *View) (staying []NodeID) {
+	for _, a := range s.Ackers {
+		if !newDecider(s, v).acks.shouldLeave(v.Node(s.Primary), a) {
+			staying = append(staying, a.Node)
+		}
+	}
+	return staying
+}
+
 func TestReadersLeaveAReplicaThatAloneDiffers(t *testing.T) {
 	b, working := Gap{Node: "b", Kind: GapCompared}, []Acker{{Node: "c"}}
 	for name, tc := range map[string]struct {
