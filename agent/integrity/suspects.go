@@ -348,8 +348,12 @@ func (w *Watcher) compareRowsLoop(ctx context.Context) {
 	for wait.Idle(ctx, recheckEvery) == nil {
 		later := map[raftfsm.NodeID]time.Time{} // forgets the members that are no longer in doubt
 		for _, x := range w.findings().Suspects {
+			s, _ := w.cfg.State()
+			_, rebuilding := s.Rebuild(x.Node)
+			// The start of a rebuild turns a suspicion into this kind too, and that rebuild may have failed.
+			knownToDiffer := x.Kind == raftfsm.GapCompared && x.Replacing == ""
 			switch {
-			case x.Kind == raftfsm.GapCompared:
+			case rebuilding, knownToDiffer:
 			case time.Now().Before(due[x.Node]):
 				later[x.Node] = due[x.Node]
 			default:
@@ -378,7 +382,10 @@ func (w *Watcher) compareRows(ctx context.Context, x suspect) time.Duration {
 		return retryAfterError
 	}
 	if differs != "" {
-		w.changeSuspect(x, func(x *suspect) { x.confirm(&s, w.cfg.Self, differs) })
+		w.changeSuspect(x, func(x *suspect) {
+			x.confirm(&s, w.cfg.Self, differs)
+			x.Replacing = "" // no earlier rebuild has repaired it
+		})
 		return retryAfterDifference
 	}
 	if !w.loadedSince(loads) {

@@ -243,6 +243,38 @@ func TestSuspectIsComparedWhenItReturns(t *testing.T) {
 	})
 }
 
+func TestSuspectIsComparedAfterACanceledRebuild(t *testing.T) {
+	for difference, wantGaps := range map[string]int{"": 0, "a row": 1} {
+		synctest.Test(t, func(t *testing.T) {
+			s := raftfsm.State{Cluster: "x", Level: raftfsm.LevelPrecautions, Primary: "b",
+				Members:  []raftfsm.Member{{ID: "a", ServerUUID: "old"}, {ID: "b"}},
+				Rebuilds: []raftfsm.Rebuild{{Recipient: "a"}}}
+			comparisons := 0
+			w := watcherOf(t, "b")
+			w.cfg.Server = idleServer{}
+			w.cfg.State = func() (raftfsm.State, <-chan struct{}) { return s, nil }
+			w.cfg.CompareRows = func(context.Context, raftfsm.Member) (string, error) {
+				comparisons++
+				return difference, nil
+			}
+			w.suspectReplica(&s, "a")
+			w.dropStaleFindings(&s)
+			for _, want := range []int{0, 1} {
+				ctx, cancel := context.WithTimeout(t.Context(), 3*retryAfterDifference)
+				w.compareRowsLoop(ctx)
+				cancel()
+				if comparisons != want {
+					t.Errorf("with %d rebuilds: %d comparisons, want %d", len(s.Rebuilds), comparisons, want)
+				}
+				s.Rebuilds = nil
+			}
+			if gaps := w.Integrity().Gaps; len(gaps) != wantGaps {
+				t.Errorf("after the result %q: %+v", difference, gaps)
+			}
+		})
+	}
+}
+
 type idleServer struct{ Server }
 
 func (idleServer) DumpLoads(context.Context) (int64, error) { return 0, nil }
