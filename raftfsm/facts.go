@@ -4,6 +4,7 @@ package raftfsm
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"ha/internal/coded"
@@ -113,6 +114,16 @@ func (d *facts) isCopySource(id NodeID) bool {
 }
 
 func reportsUnacked(r *Report) bool { return HasProblem(r, coded.CodeLetGo) }
+
+// FirstDifference precedes what a comparison has found in the text of the problem HA-UNVERIFIED.
+const FirstDifference = "first difference: "
+
+// ReportsDifference reports whether a node says that a comparison has found its rows to differ from the primary's.
+func ReportsDifference(r *Report) bool {
+	return r != nil && slices.ContainsFunc(r.Problems, func(p Problem) bool {
+		return p.Code == coded.CodeUnverified && strings.Contains(p.Text, FirstDifference)
+	})
+}
 
 // HasProblem reports whether a node's report contains a problem with the given code.
 func HasProblem(r *Report, code string) bool {

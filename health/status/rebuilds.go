@@ -105,7 +105,8 @@ func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raft
 	m, _ := s.Member(r.Recipient)
 	replicates := report != nil && !stopped
 	unverified := report != nil && raftfsm.HasProblem(report, coded.CodeUnverified)
-	beingCompared := replicates && unverified && !s.RowsDiffer(r.Recipient)
+	differs := s.RowsDiffer(r.Recipient) || raftfsm.ReportsDifference(report) // with an external source, only the node knows
+	beingCompared := replicates && unverified && !differs
 	switch {
 	case s.KPolicy() == 0 && !unverified:
 	case m.Follower && replicates: // a follower never acknowledges, so its rebuild is done once it replicates
@@ -122,7 +123,7 @@ func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raft
 		st.OK = false
 		st.Err = "it was rebuilt but does not replicate: " + doing
 		st.Holds = "the copy is in place"
-	case s.RowsDiffer(r.Recipient):
+	case differs:
 		st.OK = false
 		st.Err = "it was rebuilt, but its rows still differ from the primary's; rebuild it with --from " + s.Name(s.Primary)
 		st.Holds = "the copy is in place"

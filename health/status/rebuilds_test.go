@@ -77,6 +77,19 @@ func TestRebuildWaitsForTheComparisonOfItsCopy(t *testing.T) {
 	}
 }
 
+// While the cluster replicates from an external source, the state records no differences.
+func TestRebuildFailsIfTheNodeReportsADifference(t *testing.T) {
+	at := time.UnixMilli(1_800_000_000_000)
+	report := &raftfsm.Report{Mysqld: raftfsm.MysqldRunning, Replica: &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true},
+		Problems: []raftfsm.Problem{{Code: coded.CodeUnverified, Text: "not verified: first difference: shop, orders"}}}
+	v := raftfsm.View{Nodes: []raftfsm.NodeView{{ID: "b", Report: report}}}
+	s := raftfsm.State{Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b"}}, Primary: "a",
+		RebuildResults: []raftfsm.RebuildResult{{Recipient: "b", OK: true, At: at.UnixMilli()}}}
+	if st := RebuildsOf(&s, &v, "", "a", at.Add(2*rejoinTimeout)).Rebuilds[0]; !st.Done || st.OK {
+		t.Errorf("%+v", st)
+	}
+}
+
 // A rebuild stays done when its node leaves the ack set again.
 func TestRebuildStaysDone(t *testing.T) {
 	at := time.UnixMilli(1_800_000_000_000)
