@@ -15,6 +15,7 @@ import (
 	"ha/internal/polltest"
 	"ha/mysqlctl"
 	"ha/mysqlctl/binlog"
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/mysqltest"
 	"ha/mysqlctl/replay"
 )
@@ -341,5 +342,8 @@ func TestRecomputedStatementIsFoundInTheStream(t *testing.T) {
 	watcher.Go(func() { _ = r.Binlogs.WatchEncrypted(ctx, func() bool { watching.Store(true); return true }) })
 	polltest.Eventually(t, enough, "the stream begins", watching.Load)
 	p.Exec("CREATE TABLE app.bag (v INT)", "ALTER TABLE app.bag ADD id SERIAL")
-	polltest.Eventually(t, enough, "the replica is doubted", func() bool { return strings.Contains(takeDoubt(t, r), "ALTER TABLE") })
+	polltest.Eventually(t, enough, "the replica is doubted", func() bool {
+		mark, _ := datadir.ReadUnverified(r.Config.DataDir)
+		return strings.Contains(mark.String(), "ALTER TABLE")
+	})
 }
