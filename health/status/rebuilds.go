@@ -15,7 +15,7 @@ const (
 	// as done if the node replicates, and as failed otherwise.
 	rejoinTimeout = time.Minute
 	// catchUpTimeout is how long after the end of a copy the rebuild's result still depends on whether the rebuilt
-	// node replicates, catches up and is verified.
+	// node replicates and catches up.
 	catchUpTimeout = 10 * time.Minute
 )
 
@@ -96,38 +96,60 @@ func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raft
 	default:
 		st.Holds = "it has its old data"
 	}
-	since := now.Sub(time.UnixMilli(r.At))
-	if !r.OK || since > catchUpTimeout || r.Recipient == s.Primary || rejoined(s, r) {
+	if !r.OK || r.Recipient == s.Primary || rejoined(s, r) {
 		return
 	}
-	report := v.Node(r.Recipient).Report
-	doing, stopped, behind := replicationState(report, s)
-	m, _ := s.Member(r.Recipient)
-	replicates := report != nil && !stopped
-	unverified := report != nil && raftfsm.HasProblem(report, coded.CodeUnverified)
-	differs := s.RowsDiffer(r.Recipient) || raftfsm.ReportsDifference(report) // with an external source, only the node knows
-	beingCompared := replicates && unverified && !differs
-	switch {
-	case s.KPolicy() == 0 && !unverified:
-	case m.Follower && replicates: // a follower never acknowledges, so its rebuild is done once it replicates
-	case s.NoPlaceFor(r.Recipient) && replicates && !behind && !unverified: // the node is a spare
-	case since <= rejoinTimeout || behind || beingCompared:
-		if doing == noChannel || doing == channelStopped { // normal until the node is ordered to replicate
-			doing = "it is starting to replicate"
-		}
+	switch awaited, failure := judgeCopy(s, v.Node(r.Recipient), r, now); {
+	case awaited != "":
 		st.Phase = api.PhaseFollowing
 		st.Done = false
 		st.OK = false
-		st.Doing = doing
-	case stopped:
+		st.Doing = awaited
+	case failure != "":
 		st.OK = false
-		st.Err = "it was rebuilt but does not replicate: " + doing
-		st.Holds = "the copy is in place"
-	case differs:
-		st.OK = false
-		st.Err = "it was rebuilt, but its rows still differ from the primary's; rebuild it with --from " + s.Name(s.Primary)
+		st.Err = "it was rebuilt" + failure
 		st.Holds = "the copy is in place"
 	}
+}
+
+// judgeCopy judges a node that has its copy, and has not been in the ack set since. It returns what the rebuild still
+// waits for, or why it has failed, or neither. Time alone never turns data that are in doubt into a success.
+func judgeCopy(s *raftfsm.State, n *raftfsm.NodeView, r raftfsm.RebuildResult, now time.Time) (awaited, failure string) {
+	m, _ := s.Member(r.Recipient)
+	since := now.Sub(time.UnixMilli(r.At))
+	doing, stopped, behind := replicationState(n, s)
+	differs := s.RowsDiffer(m.ID) || raftfsm.ReportsDifference(n.Report) // with an external source, only the node knows
+	// A follower may be delayed or filtered, so its comparison may never end.
+	unverified := n.Report == nil || !m.Follower && raftfsm.HasProblem(n.Report, coded.CodeUnverified)
+
+	isSpare := s.NoPlaceFor(m.ID) && !behind
+	staysOutside := s.KPolicy() == 0 || !stopped && (m.Follower || isSpare)
+	switch {
+	case !differs && !unverified && (staysOutside || since > catchUpTimeout):
+		return "", ""
+	case since <= rejoinTimeout && (doing == noChannel || doing == channelStopped):
+		return "it is starting to replicate", ""
+	case since <= rejoinTimeout:
+		return doing, ""
+	case stopped:
+		return "", " but does not replicate: " + doing
+	case differs:
+		return "", ", but its rows still differ from the primary's; rebuild it with --from " + s.Name(s.WithReceiverAsPrimary().Primary)
+	case unverified && n.Report != nil && since > comparisonTimeout(r):
+		return "", ", but its data have not been compared with the primary's yet"
+	case unverified || behind:
+		return doing, ""
+	}
+	return "", ""
+}
+
+// comparisonTimeout is how long after its end a copy may take to be compared. Both read all data.
+func comparisonTimeout(r raftfsm.RebuildResult) time.Duration {
+	const timesTheCopy = 10
+	if r.From == 0 {
+		return catchUpTimeout
+	}
+	return catchUpTimeout + timesTheCopy*time.Duration(r.At-r.From)*time.Millisecond
 }
 
 // rejoined reports whether the rebuilt node has been in the ack set since the copy ended, even if it has left again.
@@ -148,10 +170,12 @@ const (
 
 // replicationState describes the replication of a rebuilt node. stopped is true if replication is not running, and
 // behind is true if it is running but lags too much for the node to join the ack set.
-func replicationState(r *raftfsm.Report, s *raftfsm.State) (doing string, stopped, behind bool) {
-	switch {
+func replicationState(n *raftfsm.NodeView, s *raftfsm.State) (doing string, stopped, behind bool) {
+	switch r := n.Report; {
+	case n.Age > rejoinTimeout:
+		return "its agent does not answer", true, false
 	case r == nil: // only the coordinator has reports
-		return "it is catching up", false, false
+		return "waiting for its agent's report", false, false
 	case r.Mysqld != raftfsm.MysqldRunning:
 		return "its mysqld does not run" + Colon(r.MysqldErr), true, false
 	case r.Replica == nil:
@@ -165,5 +189,5 @@ func replicationState(r *raftfsm.Report, s *raftfsm.State) (doing string, stoppe
 	case raftfsm.HasProblem(r, coded.CodeUnverified):
 		return "its data are being compared with the primary's", false, r.Replica.Lag > s.Policy.MaxAckerLag
 	}
-	return "it is catching up", false, r.Replica.Lag > s.Policy.MaxAckerLag
+	return "it is catching up", false, n.Report.Replica.Lag > s.Policy.MaxAckerLag
 }

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -83,10 +84,63 @@ func TestRebuildFailsIfTheNodeReportsADifference(t *testing.T) {
 	report := &raftfsm.Report{Mysqld: raftfsm.MysqldRunning, Replica: &raftfsm.ReplicaReport{IORunning: true, SQLRunning: true},
 		Problems: []raftfsm.Problem{{Code: coded.CodeUnverified, Text: "not verified: first difference: shop, orders"}}}
 	v := raftfsm.View{Nodes: []raftfsm.NodeView{{ID: "b", Report: report}}}
-	s := raftfsm.State{Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b"}}, Primary: "a",
+	s := raftfsm.State{Members: []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b"}},
+		External:       &raftfsm.ExternalSource{Receiver: "a"},
 		RebuildResults: []raftfsm.RebuildResult{{Recipient: "b", OK: true, At: at.UnixMilli()}}}
-	if st := RebuildsOf(&s, &v, "", "a", at.Add(2*rejoinTimeout)).Rebuilds[0]; !st.Done || st.OK {
+	st := RebuildsOf(&s, &v, "", "a", at.Add(2*rejoinTimeout)).Rebuilds[0]
+	if !st.Done || st.OK || !strings.HasSuffix(st.Err, "--from a") {
 		t.Errorf("%+v", st)
+	}
+}
+
+// Whatever else holds, a rebuild succeeds only on a report that leaves no doubt about the copy, and it ends in time.
+func TestRebuildNeverSucceedsInDoubt(t *testing.T) {
+	const copyTook = time.Hour
+	at := time.UnixMilli(1_800_000_000_000)
+	ages := []time.Duration{time.Second, 2 * rejoinTimeout, 2 * catchUpTimeout, 100 * copyTook}
+	random := rand.New(rand.NewPCG(1, 1))
+	sometimes := func() bool { return random.IntN(4) == 0 }
+	for range 5000 {
+		reported, silent, follower := !sometimes(), sometimes(), sometimes()
+		unverified, knowsDifference, hasGap := sometimes(), sometimes(), sometimes()
+		s := raftfsm.State{Primary: "a", Policy: raftfsm.DefaultPolicy(),
+			Members:        []raftfsm.Member{{ID: "a", Name: "a"}, {ID: "b", Name: "b", Follower: follower}},
+			RebuildResults: []raftfsm.RebuildResult{{Recipient: "b", OK: true, From: at.Add(-copyTook).UnixMilli(), At: at.UnixMilli()}}}
+		if sometimes() {
+			s.Policy = raftfsm.Policy{}
+		}
+		if sometimes() { // b is a spare
+			s.Flavor.OneAck, s.Ackers = true, []raftfsm.Acker{{Node: "c"}, {Node: "d"}}
+		}
+		if hasGap {
+			s.Gaps = []raftfsm.Gap{{Node: "b", Kind: raftfsm.GapCompared}}
+		}
+		replica := &raftfsm.ReplicaReport{IORunning: true, SQLRunning: !sometimes()}
+		if sometimes() {
+			replica.Lag = time.Hour
+		}
+		n := raftfsm.NodeView{ID: "b", Report: &raftfsm.Report{Mysqld: raftfsm.MysqldRunning, Replica: replica}}
+		switch {
+		case !reported:
+			n.Report = nil
+		case knowsDifference:
+			n.Report.Problems = []raftfsm.Problem{{Code: coded.CodeUnverified, Text: raftfsm.FirstDifference + "shop"}}
+		case unverified:
+			n.Report.Problems = []raftfsm.Problem{{Code: coded.CodeUnverified}}
+		}
+		if silent {
+			n.Age = time.Hour
+		}
+		age := ages[random.IntN(len(ages))]
+		st := RebuildsOf(&s, &raftfsm.View{Nodes: []raftfsm.NodeView{n}}, "", "a", at.Add(age)).Rebuilds[0]
+
+		differs := hasGap || reported && knowsDifference
+		inDoubt := differs || !reported || unverified && !follower
+		mustEnd := age > rejoinTimeout && (differs || silent) || age > 20*copyTook && reported
+		mayFail := age > rejoinTimeout && (differs || silent || !replica.SQLRunning) || age > 10*copyTook && inDoubt
+		if st.OK && inDoubt || !st.Done && mustEnd || st.Done && !st.OK && !mayFail {
+			t.Fatalf("after %v, with the gaps %v, for %+v with %+v: %+v", age, s.Gaps, s.Members[1], n.Report, st)
+		}
 	}
 }
 
