@@ -39,12 +39,12 @@ func Spare(s *State, v *View, id NodeID) bool {
 type drawback int
 
 const (
-	noDrawback      drawback = iota
-	inDoubt                  // a failover would use the commits that only this member has acknowledged as a last resort
-	sameZone                 // the loss of the primary's zone would lose the commits that only this member has acknowledged
-	sameZoneInDoubt          // both of the above
-	defective                // a failover could not use the commits that only this member has acknowledged
-	failing                  // the member is about to leave the ack set
+	noDrawback    drawback = iota
+	remoteInDoubt          // as inDoubt, but the member is in the second zone that the policy asks for
+	sameZone               // the loss of the primary's zone would lose the commits that only this member has acknowledged
+	inDoubt                // a failover would use the commits that only this member has acknowledged as a last resort
+	defective              // a failover could not use the commits that only this member has acknowledged
+	failing                // the member is about to leave the ack set
 )
 
 // drawbackUnder returns the drawback that a working member has as an acker of the given primary.
@@ -55,12 +55,12 @@ func (d *judge) drawbackUnder(primary, id NodeID) drawback {
 	switch {
 	case !d.protectsCommits(id):
 		return defective
-	case local && avoided:
-		return sameZoneInDoubt
-	case local:
-		return sameZone
+	case avoided && !local && WantsTwoZones(d.s, primary):
+		return remoteInDoubt
 	case avoided:
 		return inDoubt
+	case local:
+		return sameZone
 	}
 	return noDrawback
 }

@@ -384,6 +384,14 @@ func stayingAckers(s *State, v *View) (staying []NodeID) {
 	return staying
 }
 
+func TestRemoteSuspectLeavesUnlessThePolicyWantsItsZone(t *testing.T) {
+	s, v := ackersWithGaps(t, []Gap{{Node: "b", Kind: GapSuspected, Load: 1}}, [3]string{"x", "y", "x"})
+	s.Policy.SpreadZones = false
+	if got := stayingAckers(&s, &v); !slices.Equal(got, []NodeID{"c"}) {
+		t.Errorf("%v stay in the ack set, want [c]", got)
+	}
+}
+
 func TestReadersLeaveAReplicaThatAloneDiffers(t *testing.T) {
 	b, working := Gap{Node: "b", Kind: GapCompared}, []Acker{{Node: "c"}}
 	for name, tc := range map[string]struct {
