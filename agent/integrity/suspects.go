@@ -381,6 +381,9 @@ func (w *Watcher) compareRows(ctx context.Context, x suspect) time.Duration {
 		w.cfg.Log.Info("cannot compare the data of a member that may differ", "member", m.Name, "err", err)
 		return retryAfterError
 	}
+	if now, _ := w.cfg.State(); isBeingReplaced(&now, m) {
+		return 0 // the result is about the old data
+	}
 	if differs != "" {
 		w.changeSuspect(x, func(x *suspect) {
 			x.confirm(&s, w.cfg.Self, differs)
@@ -392,4 +395,11 @@ func (w *Watcher) compareRows(ctx context.Context, x suspect) time.Duration {
 		w.dropSuspects(func(o suspect) bool { return o == x })
 	}
 	return 0
+}
+
+// isBeingReplaced reports whether a rebuild of a member is running, or has ended since m was read.
+func isBeingReplaced(s *raftfsm.State, m raftfsm.Member) bool {
+	current, _ := s.Member(m.ID)
+	_, rebuilding := s.Rebuild(m.ID)
+	return rebuilding || current.ServerUUID != m.ServerUUID
 }

@@ -275,6 +275,36 @@ func TestSuspectIsComparedAfterACanceledRebuild(t *testing.T) {
 	}
 }
 
+func TestLateResultDoesNotOutliveARebuild(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := raftfsm.State{Cluster: "x", Level: raftfsm.LevelPrecautions, Primary: "b",
+			Members: []raftfsm.Member{{ID: "a", ServerUUID: "old"}, {ID: "b"}}}
+		w := watcherOf(t, "b")
+		w.cfg.Server = idleServer{}
+		w.cfg.State = func() (raftfsm.State, <-chan struct{}) { return s, nil }
+		setRebuilds := func(rebuilds ...raftfsm.Rebuild) {
+			s.Rebuilds = rebuilds
+			w.dropStaleFindings(&s)
+		}
+		w.cfg.CompareRows = func(context.Context, raftfsm.Member) (string, error) {
+			setRebuilds(raftfsm.Rebuild{Recipient: "a"}) // the second rebuild starts during the comparison
+			return "a row", nil
+		}
+		w.BeginComparison().Found(&s, "a", "a row")
+		setRebuilds(raftfsm.Rebuild{Recipient: "a"})
+		setRebuilds() // it is canceled
+		ctx, cancel := context.WithTimeout(t.Context(), retryAfterDifference)
+		defer cancel()
+		w.compareRowsLoop(ctx)
+
+		s.Members[0].ServerUUID = "new"
+		setRebuilds()
+		if gaps := w.Integrity().Gaps; len(gaps) > 0 {
+			t.Errorf("after a successful rebuild: %+v", gaps)
+		}
+	})
+}
+
 type idleServer struct{ Server }
 
 func (idleServer) DumpLoads(context.Context) (int64, error) { return 0, nil }
