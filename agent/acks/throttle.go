@@ -86,13 +86,22 @@ func (p *throttle) delay(now time.Time, transactions int) time.Duration {
 	share := max(room*room*room, p.minShare) // the power keeps the rate high until the target is near
 
 	due := latest(p.lastAck, now.Add(-maxCredit)).Add(seconds(work.Seconds() / share))
-	pause := min(due.Sub(now), p.longest, maxPause)
+	pause := min(due.Sub(now), p.usefulPause(work), p.longest, maxPause)
 	p.lastAck = now.Add(pause)
 	if pause >= shownPause {
 		p.pause = pause
 		p.slowUntil = p.lastAck
 	}
 	return max(pause, 0)
+}
+
+// usefulPause limits the delay of a group of commits, which the applier needs the time work for. All clients may be
+// waiting for that group, so a delay is itself a stall, and must be short beside the backlog that it removes.
+func (p *throttle) usefulPause(work time.Duration) time.Duration {
+	backlog := seconds(float64(p.meter.backlog) / p.speed)
+	excess := backlog - p.target
+	toGain := min(2*work, excess) // with less, large groups would arrive faster than they are applied
+	return max(p.target, toGain, backlog/4)
 }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }

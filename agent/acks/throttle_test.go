@@ -139,6 +139,19 @@ func TestSwitchoverEndsTheBacklog(t *testing.T) {
 	}
 }
 
+// Clients feel a long delay before the seal just as they feel the switchover's own pause.
+func TestSwitchoverDrainsWithoutAStall(t *testing.T) {
+	for seed := range uint64(30) {
+		w := newWorkload(seed, 450, 300)
+		const backlog = 500 * time.Millisecond
+		w.run(2 * backlog) // the replica applies two thirds of the load
+		w.limit.Switchover = true
+		if longest := slices.Max(w.run(5 * time.Second).commits); longest > backlog/2 {
+			t.Errorf("seed %d: a commit took %s", seed, longest)
+		}
+	}
+}
+
 // One long statement throttles an ordinary load neither while it runs nor while the replica catches up.
 func TestLongStatementDoesNotThrottle(t *testing.T) {
 	w := newWorkload(1, 1500, 1000)
