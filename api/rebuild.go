@@ -71,6 +71,9 @@ const (
 	PhaseDone      = "done"
 )
 
+// HoldsCopy is RebuildStatus.Holds if the copy has succeeded, and the rebuild has failed after that.
+const HoldsCopy = "the copy is in place"
+
 // Rebuilds lists the pending, running or last rebuild of each node.
 type Rebuilds struct {
 	Rebuilds []RebuildStatus `json:"rebuilds"`

@@ -17,6 +17,8 @@ const (
 	// catchUpTimeout is how long after the end of a copy the rebuild's result still depends on whether the rebuilt
 	// node replicates and catches up.
 	catchUpTimeout = 10 * time.Minute
+	// verdictKept is how long a rebuild is still judged after the time for its comparison. Later doubts have other causes.
+	verdictKept = time.Hour
 )
 
 // RebuildsOf returns the pending, running or last rebuild of every member.
@@ -108,23 +110,23 @@ func fillResult(st *api.RebuildStatus, s *raftfsm.State, v *raftfsm.View, r raft
 	case failure != "":
 		st.OK = false
 		st.Err = "it was rebuilt" + failure
-		st.Holds = "the copy is in place"
+		st.Holds = api.HoldsCopy
 	}
 }
 
 // judgeCopy judges a node that has its copy, and has not been in the ack set since. It returns what the rebuild still
-// waits for, or why it has failed, or neither. Time alone never turns data that are in doubt into a success.
+// waits for, or why it has failed, or neither. A command that waits for it never sees data in doubt become a success.
 func judgeCopy(s *raftfsm.State, n *raftfsm.NodeView, r raftfsm.RebuildResult, now time.Time) (awaited, failure string) {
 	m, _ := s.Member(r.Recipient)
 	since := now.Sub(time.UnixMilli(r.At))
 	doing, stopped, behind := replicationState(n, s)
-	differs := s.RowsDiffer(m.ID) || raftfsm.ReportsDifference(n.Report) // with an external source, only the node knows
-	// A follower may be delayed or filtered, so its comparison may never end.
-	unverified := n.Report == nil || !m.Follower && raftfsm.HasProblem(n.Report, coded.CodeUnverified)
+	differs, unverified := doubtsAbout(s, m, n.Report)
 
 	isSpare := s.NoPlaceFor(m.ID) && !behind
 	staysOutside := s.KPolicy() == 0 || !stopped && (m.Follower || isSpare)
 	switch {
+	case !differs && since > comparisonTimeout(r)+verdictKept:
+		return "", ""
 	case !differs && !unverified && (staysOutside || since > catchUpTimeout):
 		return "", ""
 	case since <= rejoinTimeout && (doing == noChannel || doing == channelStopped):
@@ -135,12 +137,28 @@ func judgeCopy(s *raftfsm.State, n *raftfsm.NodeView, r raftfsm.RebuildResult, n
 		return "", " but does not replicate: " + doing
 	case differs:
 		return "", ", but its rows still differ from the primary's; rebuild it with --from " + s.Name(s.WithReceiverAsPrimary().Primary)
-	case unverified && n.Report != nil && since > comparisonTimeout(r):
-		return "", ", but its data have not been compared with the primary's yet"
+	case unverified && since > comparisonTimeout(r):
+		return "", ", but its data are not proven to match the primary's yet"
+	case unverified && n.Report != nil:
+		return beingCompared, ""
 	case unverified || behind:
 		return doing, ""
 	}
 	return "", ""
+}
+
+// doubtsAbout reports whether a member's rows are known to differ from the primary's, or still have to be compared.
+func doubtsAbout(s *raftfsm.State, m raftfsm.Member, report *raftfsm.Report) (differs, unverified bool) {
+	differs = raftfsm.ReportsDifference(report) // with an external source, only the node knows
+	unverified = raftfsm.HasProblem(report, coded.CodeUnverified)
+	for _, gap := range s.Gaps {
+		if gap.Node == m.ID && gap.AffectsRows() {
+			differs = differs || s.RowsDiffer(m.ID) && !gap.IsPrecaution()
+			unverified = true
+		}
+	}
+	// A follower may be delayed or filtered, so its comparison may never end.
+	return differs, report == nil || unverified && !m.Follower
 }
 
 // comparisonTimeout is how long after its end a copy may take to be compared. Both read all data.
@@ -166,6 +184,7 @@ func rejoined(s *raftfsm.State, r raftfsm.RebuildResult) bool {
 const (
 	noChannel      = "it does not replicate"
 	channelStopped = "its replication is stopped"
+	beingCompared  = "its data are being compared with the primary's"
 )
 
 // replicationState describes the replication of a rebuilt node. stopped is true if replication is not running, and
@@ -187,7 +206,7 @@ func replicationState(n *raftfsm.NodeView, s *raftfsm.State) (doing string, stop
 	case !Replicates(r.Replica):
 		return channelStopped, true, false
 	case raftfsm.HasProblem(r, coded.CodeUnverified):
-		return "its data are being compared with the primary's", false, r.Replica.Lag > s.Policy.MaxAckerLag
+		return beingCompared, false, r.Replica.Lag > s.Policy.MaxAckerLag
 	}
 	return "it is catching up", false, n.Report.Replica.Lag > s.Policy.MaxAckerLag
 }

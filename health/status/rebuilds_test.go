@@ -93,11 +93,12 @@ func TestRebuildFailsIfTheNodeReportsADifference(t *testing.T) {
 	}
 }
 
-// Whatever else holds, a rebuild succeeds only on a report that leaves no doubt about the copy, and it ends in time.
+// Whatever else holds, a recent rebuild succeeds only on a report that leaves no doubt about the copy, and it ends in time.
 func TestRebuildNeverSucceedsInDoubt(t *testing.T) {
-	const copyTook = time.Hour
+	const copyTook, pastComparison, history = time.Hour, 11 * time.Hour, 30 * 24 * time.Hour
+	gaps := []raftfsm.Gap{{Kind: raftfsm.GapCompared}, {Kind: raftfsm.GapAhead, Load: 1}, {Kind: raftfsm.GapSuspected}, {Kind: raftfsm.GapDump}}
 	at := time.UnixMilli(1_800_000_000_000)
-	ages := []time.Duration{time.Second, 2 * rejoinTimeout, 2 * catchUpTimeout, 100 * copyTook}
+	ages := []time.Duration{time.Second, 2 * rejoinTimeout, 2 * catchUpTimeout, pastComparison, history}
 	random := rand.New(rand.NewPCG(1, 1))
 	sometimes := func() bool { return random.IntN(4) == 0 }
 	for range 5000 {
@@ -112,8 +113,9 @@ func TestRebuildNeverSucceedsInDoubt(t *testing.T) {
 		if sometimes() { // b is a spare
 			s.Flavor.OneAck, s.Ackers = true, []raftfsm.Acker{{Node: "c"}, {Node: "d"}}
 		}
-		if hasGap {
-			s.Gaps = []raftfsm.Gap{{Node: "b", Kind: raftfsm.GapCompared}}
+		gap := gaps[random.IntN(len(gaps))]
+		if gap.Node = "b"; hasGap {
+			s.Gaps = []raftfsm.Gap{gap}
 		}
 		replica := &raftfsm.ReplicaReport{IORunning: true, SQLRunning: !sometimes()}
 		if sometimes() {
@@ -134,10 +136,16 @@ func TestRebuildNeverSucceedsInDoubt(t *testing.T) {
 		age := ages[random.IntN(len(ages))]
 		st := RebuildsOf(&s, &raftfsm.View{Nodes: []raftfsm.NodeView{n}}, "", "a", at.Add(age)).Rebuilds[0]
 
-		differs := hasGap || reported && knowsDifference
-		inDoubt := differs || !reported || unverified && !follower
-		mustEnd := age > rejoinTimeout && (differs || silent) || age > 20*copyTook && reported
-		mayFail := age > rejoinTimeout && (differs || silent || !replica.SQLRunning) || age > 10*copyTook && inDoubt
+		differs := hasGap && gap.Kind == raftfsm.GapCompared || reported && knowsDifference
+		if age == history {
+			if !st.Done || st.OK == differs {
+				t.Fatalf("an old rebuild, with the gaps %v and %+v: %+v", s.Gaps, n.Report, st)
+			}
+			continue
+		}
+		inDoubt := differs || !reported || (unverified || hasGap) && !follower
+		mustEnd := age > rejoinTimeout && (differs || silent) || age == pastComparison
+		mayFail := age > rejoinTimeout && (differs || silent || !replica.SQLRunning) || age == pastComparison && inDoubt
 		if st.OK && inDoubt || !st.Done && mustEnd || st.Done && !st.OK && !mayFail {
 			t.Fatalf("after %v, with the gaps %v, for %+v with %+v: %+v", age, s.Gaps, s.Members[1], n.Report, st)
 		}
