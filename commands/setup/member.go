@@ -163,7 +163,8 @@ type failedCopies struct {
 func (n *node) watchCopies(ctx context.Context, name string, failed *failedCopies) error {
 	all, _ := n.rebuilds(ctx, n.cfg.Secret, []string{n.cfg.Advertise}) // the next poll asks again
 	for _, r := range all.Rebuilds {
-		if r.Name != name || !r.Done || r.OK || r == failed.last {
+		copyFailed := r.Done && !r.OK && r.Holds != api.HoldsCopy
+		if r.Name != name || !copyFailed || r == failed.last {
 			continue
 		}
 		failed.count++
