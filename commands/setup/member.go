@@ -25,7 +25,7 @@ import (
 const (
 	askTimeout   = 10 * time.Second
 	pollInterval = 500 * time.Millisecond
-	// joinTimeout limits the wait for admission. stallTimeout limits the later wait while the node's activity stays the same.
+	// joinTimeout limits the wait for admission. stallTimeout limits the later wait while the node makes no progress.
 	joinTimeout  = 2 * time.Minute
 	stallTimeout = 10 * time.Minute
 
@@ -95,6 +95,7 @@ func (n *node) awaitMember(ctx context.Context) (string, error) {
 	last, since := "", time.Now()
 	var copies failedCopies
 	var downSince time.Time
+	var progress progressWatch
 	for wait.Sleep(ctx, pollInterval) {
 		st, _ := n.status(ctx, n.cfg.Secret, []string{n.cfg.Advertise}) // empty while the agent starts
 		self := n.in(&st)
@@ -110,6 +111,7 @@ func (n *node) awaitMember(ctx context.Context) (string, error) {
 		if doing == "" && !n.started(ctx, agentUnit, stepDownUnit) { // the second starts only once the agent is ready
 			doing = "the units are starting"
 		}
+		progress.observe(doing, self != nil && self.RebuildPercent != nil)
 		state, _ := n.systemctl(ctx, "is-active", agentUnit)
 		switch {
 		case state == "failed":
@@ -118,16 +120,34 @@ func (n *node) awaitMember(ctx context.Context) (string, error) {
 			return n.summary(self, len(st.Nodes)), nil
 		case keptDown(&st, self) && self.Address == n.cfg.Advertise: // the advice needs the address, which may have changed
 			return fmt.Sprintf("%s is set up, but its mysqld was stopped by an operator\nnext: ha mysqld start %[1]s\n", self.Name), nil
+		case time.Since(progress.at) > stallTimeout:
+			return "", coded.Timeout("no progress for %s: %s", stallTimeout, doing).WithHint("The agent keeps trying. `ha status` shows what it needs.")
 		case doing != last:
 			last, since = doing, time.Now()
 			n.progress(doing)
 		case self == nil && time.Since(since) > joinTimeout:
 			return "", unitFailure(ctx, agentUnit, "has not joined a cluster yet; the other hosts must reach "+n.cfg.Advertise+" by TCP and UDP")
-		case time.Since(since) > stallTimeout:
-			return "", coded.Timeout("no progress for %s: %s", stallTimeout, doing).WithHint("The agent keeps trying. `ha status` shows what it needs.")
 		}
 	}
 	return "", ctx.Err()
+}
+
+// progressWatch tells when a node last made progress. A return to an earlier activity is none, or else a mysqld that
+// keeps crashing would be awaited for ever.
+type progressWatch struct {
+	seen map[string]bool
+	at   time.Time
+}
+
+func (p *progressWatch) observe(doing string, copying bool) {
+	if p.seen[doing] {
+		return
+	}
+	if p.seen == nil || copying { // a copy that is tried again repeats its activities
+		p.seen = map[string]bool{}
+	}
+	p.seen[doing] = true
+	p.at = time.Now()
 }
 
 // keptDown reports whether an operator has stopped the mysqld of a node, which may be nil.
@@ -159,16 +179,20 @@ type failedCopies struct {
 	last  api.RebuildStatus
 }
 
-// watchCopies shows each failed copy, and returns an error after maxFailedCopies.
+// watchCopies shows each failed copy, and returns an error after maxFailedCopies. It also shows why a node does not
+// replicate after its copy. That is no error, because a node that starts passes through such states.
 func (n *node) watchCopies(ctx context.Context, name string, failed *failedCopies) error {
 	all, _ := n.rebuilds(ctx, n.cfg.Secret, []string{n.cfg.Advertise}) // the next poll asks again
 	for _, r := range all.Rebuilds {
-		copyFailed := r.Done && !r.OK && r.Holds != api.HoldsCopy
-		if r.Name != name || !copyFailed || r == failed.last {
+		if r.Name != name || !r.Done || r.OK || r == failed.last {
+			continue
+		}
+		failed.last = r
+		if r.Holds == api.HoldsCopy {
+			n.note(name + ": " + r.Err)
 			continue
 		}
 		failed.count++
-		failed.last = r
 		if failed.count == maxFailedCopies {
 			return coded.Failed("the data could not be copied from %s: %s", r.Donor, r.Err).
 				WithHint("Remove that cause. The agent keeps trying; run the command again to wait for it.")
