@@ -123,7 +123,7 @@ func judgeCopy(s *raftfsm.State, n *raftfsm.NodeView, r raftfsm.RebuildResult, n
 	differs, unverified := doubtsAbout(s, m, n.Report)
 
 	isSpare := s.NoPlaceFor(m.ID) && !behind
-	staysOutside := s.KPolicy() == 0 || !stopped && (m.Follower || isSpare)
+	staysOutside := !stopped && (s.KPolicy() == 0 || m.Follower || isSpare)
 	switch {
 	case !differs && since > comparisonTimeout(r)+verdictKept:
 		return "", ""
@@ -153,7 +153,8 @@ func doubtsAbout(s *raftfsm.State, m raftfsm.Member, report *raftfsm.Report) (di
 	unverified = raftfsm.HasProblem(report, coded.CodeUnverified)
 	for _, gap := range s.Gaps {
 		if gap.Node == m.ID && gap.AffectsRows() {
-			differs = differs || s.RowsDiffer(m.ID) && !gap.IsPrecaution()
+			// The other kinds blame a dump or the primary, and another rebuild could delete rows that only this node has.
+			differs = differs || gap.Kind == raftfsm.GapCompared
 			unverified = true
 		}
 	}

@@ -96,7 +96,8 @@ func TestRebuildFailsIfTheNodeReportsADifference(t *testing.T) {
 // Whatever else holds, a recent rebuild succeeds only on a report that leaves no doubt about the copy, and it ends in time.
 func TestRebuildNeverSucceedsInDoubt(t *testing.T) {
 	const copyTook, pastComparison, history = time.Hour, 11 * time.Hour, 30 * 24 * time.Hour
-	gaps := []raftfsm.Gap{{Kind: raftfsm.GapCompared}, {Kind: raftfsm.GapAhead, Load: 1}, {Kind: raftfsm.GapSuspected}, {Kind: raftfsm.GapDump}}
+	gaps := []raftfsm.Gap{{Kind: raftfsm.GapCompared}, {Kind: raftfsm.GapAhead}, {Kind: raftfsm.GapAhead, Load: 1},
+		{Kind: raftfsm.GapSuspected}, {Kind: raftfsm.GapDump}}
 	at := time.UnixMilli(1_800_000_000_000)
 	ages := []time.Duration{time.Second, 2 * rejoinTimeout, 2 * catchUpTimeout, pastComparison, history}
 	random := rand.New(rand.NewPCG(1, 1))
@@ -146,7 +147,8 @@ func TestRebuildNeverSucceedsInDoubt(t *testing.T) {
 		inDoubt := differs || !reported || (unverified || hasGap) && !follower
 		mustEnd := age > rejoinTimeout && (differs || silent) || age == pastComparison
 		mayFail := age > rejoinTimeout && (differs || silent || !replica.SQLRunning) || age == pastComparison && inDoubt
-		if st.OK && inDoubt || !st.Done && mustEnd || st.Done && !st.OK && !mayFail {
+		knownStopped := age <= catchUpTimeout && (silent || !replica.SQLRunning)
+		if st.OK && (inDoubt || knownStopped) || !st.Done && mustEnd || st.Done && !st.OK && !mayFail {
 			t.Fatalf("after %v, with the gaps %v, for %+v with %+v: %+v", age, s.Gaps, s.Members[1], n.Report, st)
 		}
 	}
