@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"ha/agent/node/mysqld"
 	"ha/agent/node/nodetest"
@@ -25,6 +27,39 @@ func TestDoubtOutlivesTheCopyOfAReplica(t *testing.T) {
 					w.rebuild(lease)
 				}
 			})
+		})
+	}
+}
+
+// The coordinator has the data of a former primary kept if they differ, because they may be the right ones.
+func TestOldDataThatDifferOutliveTheNextRebuild(t *testing.T) {
+	for _, differs := range []bool{true, false} {
+		inBubble(t, func(b *bench) {
+			w := newDoubtWorld(b, 0)
+			w.fromPrimary.Store(true)
+			w.gap.Store(differs)
+			for i, directory := range []string{".old", ".kept-1"} {
+				lease := uint64(i + 1)
+				o := rebuildOrder(1, lease)
+				if i > 0 {
+					o.Token = b.next()
+				}
+				b.mustOrder(o)
+				b.within(time.Minute, "copied", func() bool {
+					r := b.co.last().Rebuild
+					return r != nil && r.Index == lease && r.Phase == raftfsm.CopyReady
+				})
+				b.mustOrder(raftfsm.Order{Token: b.next(), Op: raftfsm.OpSwap, Lease: lease, KeepOld: true})
+				if r := b.ended(lease); !r.Done {
+					t.Fatalf("%+v", r)
+				}
+				w.gap.Store(false)
+				b.mustOrder(raftfsm.Order{Token: b.next(), Op: raftfsm.OpFollow, Source: source("n2")})
+				time.Sleep(time.Minute)
+				if why := b.n.Report().OldWhy; strings.HasSuffix(why, b.md.Dir+directory) != differs {
+					t.Errorf("the old data differ: %t; after rebuild %d, %v are left and the report is %q", differs, lease, b.leftovers(), why)
+				}
+			}
 		})
 	}
 }

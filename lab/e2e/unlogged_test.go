@@ -84,6 +84,7 @@ func TestFormerPrimaryThatDifferedIsComparedWhenItReturns(t *testing.T) {
 	e.asRoot(st.Primary, "CREATE TABLE app.early (id INT PRIMARY KEY)", "SET sql_log_bin = 0", "INSERT INTO app.early VALUES (1)", "SET sql_log_bin = 1")
 	e.must(datadir.Distrust(filepath.Join(e.NodeDir(marked), "data"), "it had a replication filter"))
 	e.issue(coded.CodeUnverified, "first difference: app, table early", true)
+	e.issue(coded.CodeUnverified, "ha rebuild --node "+marked, true)
 
 	e.load.Pause() // a waiting commit would be another reason to compare or rebuild the former primary
 	e.kill(st.Primary, sandbox.KillHost)
@@ -101,6 +102,7 @@ func TestFormerPrimaryThatDifferedIsComparedWhenItReturns(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(e.NodeDir(st.Primary), "data.old")); err != nil {
 		t.Errorf("the only copy of the row is gone: %v", err)
 	}
+	e.issue(coded.CodeOldData, "old data of "+st.Primary, true)
 	e.check()
 }
 

@@ -32,6 +32,15 @@ func (rb *Rebuilder) passDoubt() error {
 	return err
 }
 
+// markOwnWrites marks old data that are both in doubt and to be kept, as are those of a former primary that differs. They may be
+// the only correct ones, but only the cluster's state says so. With the mark they are reported, and outlive later rebuilds.
+func (rb *Rebuilder) markOwnWrites(keep bool) error {
+	if !keep || !rb.noteDoubt() {
+		return nil
+	}
+	return datadir.Distrust(rb.place.DataDir, "they may have rows that the primary lacks")
+}
+
 // forgetDoubt is called once the copy is in use.
 func (rb *Rebuilder) forgetDoubt() {
 	rb.mu.Lock()

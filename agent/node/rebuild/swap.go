@@ -122,6 +122,9 @@ func (rb *Rebuilder) putInPlace(ctx context.Context, o raftfsm.Order, old xtra.R
 	if err := rb.passDoubt(); err != nil {
 		return err
 	}
+	if err := rb.markOwnWrites(old.Keep); err != nil {
+		return err
+	}
 	if err := datadir.SavePersisted(rb.place.DataDir); err != nil {
 		return fmt.Errorf("save the persisted variables: %w", err)
 	}
