@@ -212,8 +212,12 @@ func (d *judge) describeGap(g Gap) (code, text string) {
 	case GapSuspected:
 		return coded.CodeUnverified, "may not have the primary's data: " + g.Text + ". It is compared automatically"
 	case GapCompared:
-		return coded.CodeUnverified, "does not have the primary's data: " + g.Text +
-			". Repair it and run `ha verify --data` again, or rebuild it with: " + rebuild
+		advice := "Repair it and run `ha verify --data` again, or rebuild it with: "
+		if d.mayHaveOwnWrites(g.Node) {
+			advice = "It was the primary before, so its rows may be the right ones. See them with `ha verify --data`, " +
+				"and correct the primary where that is wrong. Then run: "
+		}
+		return coded.CodeUnverified, "does not have the primary's data: " + g.Text + ". " + advice + rebuild
 	}
 	return coded.CodeUnlogged, "lacks data that were written without the binary log (sql_log_bin=0): " + g.Text + ". Copy them with: " + rebuild
 }

@@ -222,6 +222,9 @@ func TestFormerPrimaryThatDiffersKeepsItsOldData(t *testing.T) {
 		if refusal := d.fitToOverwrite(m); d.mayHaveOwnWrites(node) != keeps || (refusal.Code != "") != keeps {
 			t.Errorf("%s: want its old data kept: %v; an in-place rebuild gets %+v", node, keeps, refusal)
 		}
+		if _, text := d.describeGap(s.Gaps[0]); strings.Contains(text, "may be the right ones") != keeps {
+			t.Errorf("%s %s", node, text)
+		}
 	}
 }
 
