@@ -63,6 +63,9 @@ func (svc *service) Run(ctx context.Context) error {
 func (svc *service) Problems() (out []raftfsm.Problem) {
 	if mark, marked := datadir.ReadUnverified(svc.Config.MySQL.DataDir); marked {
 		why := mark.String()
+		if mark.Difference != "" { // the advice is not in the mark, because that stays with the old data after a rebuild
+			why += ". Rebuild the node (ha rebuild --node " + svc.Config.Name + " --from best), or repair the data; it is compared again automatically"
+		}
 		if s := svc.Cluster.CachedState(); s.External != nil && s.WithReceiverAsPrimary().Primary == svc.ID {
 			why += "; to compare it with its source, " + accountHint
 		}

@@ -188,8 +188,7 @@ func (svc *service) lastDonor() raftfsm.NodeID {
 }
 
 func (svc *service) noteDifference(d api.Difference) error {
-	text := strings.TrimSpace(raftfsm.FirstDifference+d.Schema+", "+d.Object+" "+d.Range) + ": " + d.Text +
-		". Rebuild the node (ha rebuild --node " + svc.Config.Name + " --from best), or repair the data; it is compared again automatically"
+	text := strings.TrimSpace(raftfsm.FirstDifference+d.Schema+", "+d.Object+" "+d.Range) + ": " + d.Text
 	svc.Log.Warn("cannot verify this node's data against the primary", "why", text)
 	return datadir.NoteDifference(svc.Config.MySQL.DataDir, text)
 }
