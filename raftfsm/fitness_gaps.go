@@ -187,10 +187,17 @@ func (d *judge) gapOf(id NodeID) (Gap, bool) {
 	return find(gaps, func(g Gap) bool { return g.Node == id })
 }
 
+// mayHaveRightRows reports whether a member differs from the primary in a way that does not show which of them is wrong.
+// No history of roles can tell that, so a rebuild keeps the old data of every such member.
+func (d *judge) mayHaveRightRows(id NodeID) bool {
+	gap, found := d.gapOf(id)
+	return gap.Kind == GapAhead || found && !gap.IsUnlogged()
+}
+
 // mayHaveOwnWrites reports whether a member's gap may consist of rows that clients wrote, and that the primary lacks.
 func (d *judge) mayHaveOwnWrites(id NodeID) bool {
-	gap, found := d.gapOf(id)
-	return gap.Kind == GapAhead || found && !gap.IsUnlogged() && id == d.s.formerPrimary()
+	gap, _ := d.gapOf(id)
+	return gap.Kind == GapAhead || d.mayHaveRightRows(id) && id == d.s.formerPrimary()
 }
 
 // formerPrimary returns the last primary before the present one, or "".
@@ -214,8 +221,7 @@ func (d *judge) describeGap(g Gap) (code, text string) {
 	case GapCompared:
 		advice := "Repair it and run `ha verify --data` again, or rebuild it with: "
 		if d.mayHaveOwnWrites(g.Node) {
-			advice = "It was the primary before, so its rows may be the right ones. See them with `ha verify --data`, " +
-				"and correct the primary where that is wrong. Then run: "
+			advice = "It was the primary before, so its rows may be the right ones. Correct the primary where that is wrong, then run: "
 		}
 		return coded.CodeUnverified, "does not have the primary's data: " + g.Text + ". " + advice + rebuild
 	}

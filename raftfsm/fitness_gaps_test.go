@@ -178,7 +178,8 @@ func TestFormerPrimaryCanTakeItsRoleBackBeforeAComparison(t *testing.T) {
 	promote("a", map[NodeID]grade{"b": fit, "c": fit})
 }
 
-// Whatever is compared and promoted, two members that were found to differ never both pass for equal to the primary.
+// Whatever is compared and promoted, two members that were found to differ never both pass for equal to the primary,
+// and no rebuild deletes the data of the one that does not.
 func TestKnownDifferenceSurvivesChangesOfPrimary(t *testing.T) {
 	ids := []NodeID{"a", "b", "c", "d"}
 	for seed := range uint64(2000) {
@@ -207,12 +208,17 @@ func TestKnownDifferenceSurvivesChangesOfPrimary(t *testing.T) {
 				if !s.HasGap(pair[0]) && !s.HasGap(pair[1]) {
 					t.Fatalf("seed %d, step %d: %v differ, but %s has only the gaps %+v", seed, step, pair, s.Primary, s.Gaps)
 				}
+				for _, member := range pair {
+					if s.HasGap(member) && !newJudge(&s, &View{}).mayHaveRightRows(member) {
+						t.Fatalf("seed %d, step %d: %v differ, but a rebuild would delete the data of %s", seed, step, pair, member)
+					}
+				}
 			}
 		}
 	}
 }
 
-func TestFormerPrimaryThatDiffersKeepsItsOldData(t *testing.T) {
+func TestFormerPrimaryThatDiffersIsNotOverwritten(t *testing.T) {
 	s, v := healthyThree(t)
 	s.History = []EpochRecord{{Primary: "b"}, {Primary: "a"}, {Primary: "a"}}
 	for node, keeps := range map[NodeID]bool{"b": true, "c": false} {

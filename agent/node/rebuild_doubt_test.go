@@ -31,7 +31,7 @@ func TestDoubtOutlivesTheCopyOfAReplica(t *testing.T) {
 	}
 }
 
-// The coordinator has the data of a former primary kept if they differ, because they may be the right ones.
+// The coordinator has old data kept if they differ from the primary's, because they may be the right ones.
 func TestOldDataThatDifferOutliveTheNextRebuild(t *testing.T) {
 	for _, differs := range []bool{true, false} {
 		inBubble(t, func(b *bench) {

@@ -32,9 +32,9 @@ func (rb *Rebuilder) passDoubt() error {
 	return err
 }
 
-// markOwnWrites marks old data that are both in doubt and to be kept, as are those of a former primary that differs. They may be
+// markOldData marks old data that are both in doubt and to be kept, as are those that differ from the primary's. They may be
 // the only correct ones, but only the cluster's state says so. With the mark they are reported, and outlive later rebuilds.
-func (rb *Rebuilder) markOwnWrites(keep bool) error {
+func (rb *Rebuilder) markOldData(keep bool) error {
 	if !keep || !rb.noteDoubt() {
 		return nil
 	}

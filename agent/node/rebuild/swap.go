@@ -122,7 +122,7 @@ func (rb *Rebuilder) putInPlace(ctx context.Context, o raftfsm.Order, old xtra.R
 	if err := rb.passDoubt(); err != nil {
 		return err
 	}
-	if err := rb.markOwnWrites(old.Keep); err != nil {
+	if err := rb.markOldData(old.Keep); err != nil {
 		return err
 	}
 	if err := datadir.SavePersisted(rb.place.DataDir); err != nil {
