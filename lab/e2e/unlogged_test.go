@@ -106,6 +106,33 @@ func TestFormerPrimaryThatDifferedIsComparedWhenItReturns(t *testing.T) {
 	e.check()
 }
 
+// A comparison does not show which side is wrong, so the old data of a replica that differs outlive its rebuilds.
+func TestOldDataOfAReplicaThatDiffersAreKept(t *testing.T) {
+	needsTwoReplicas(t)
+	e := newE2E(t, "127.0.119.0")
+	c := copies{e}
+	st := e.healthy()
+	node := replicasOf(st)[0]
+	e.exec(st.Primary, "CREATE TABLE early (id INT PRIMARY KEY)")
+	e.eventually(20*time.Second, "the table at "+node, func() (bool, string) {
+		got := c.value(node, "SELECT COUNT(*) FROM information_schema.tables WHERE table_name = 'early'")
+		return got == "1", got
+	})
+	e.writeOnReplica(node, "SET sql_log_bin = 0", "INSERT INTO app.early VALUES (1)")
+	c.must(1, "verify", "--data")
+	e.issue(coded.CodeUnverified, node+" differs from", true)
+
+	for _, directory := range []string{"data.old", "data.kept-1"} {
+		c.must(0, "rebuild", "--node", node, "--from", st.Primary, "--wait", "90s")
+		e.healthy()
+		e.issue(coded.CodeOldData, directory, true)
+		if _, err := os.Stat(filepath.Join(e.NodeDir(node), directory, "app", "early.ibd")); err != nil {
+			t.Errorf("the only copy of the row is gone: %v", err)
+		}
+	}
+	e.check()
+}
+
 // If the primary's agent dies while a clone is verified, the old data stays until the next comparison.
 func TestComparisonOfACopyBreaksOff(t *testing.T) {
 	e := newE2E(t, "127.0.160.0")
