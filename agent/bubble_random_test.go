@@ -90,6 +90,7 @@ func inHistory(t *testing.T, seed int, shape clusterShape, f func(*history)) {
 		if t.Failed() {
 			t.Logf("seed %d failed; repeat it with -count 10 -args -random.from %[1]d -random.seeds 1\n%s", seed, strings.Join(h.steps, "\n"))
 		}
+		*h = history{} // package testing keeps this function, and with it the whole cluster, until all seeds have ended
 	})
 	inBubble(t, func(b *bubble) {
 		h.bubble = b
