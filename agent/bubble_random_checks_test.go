@@ -146,10 +146,28 @@ func (h *history) checkAllServers() {
 		return i < 0, fmt.Sprintf("%s has %s, but %s has %s", other.name, other.db.CurrentPosition().Executed, first.name, first.db.CurrentPosition().Executed)
 	})
 	h.checkRows(first)
+	h.within(10*time.Second, "the accounts of all members are unlocked", h.accountsUnlocked) // unlocking one is a commit
 	h.pass(time.Second)
 	idle := rowsOn(first)
 	h.pass(2 * time.Second)
 	if !maps.Equal(rowsOn(first), idle) {
 		h.t.Errorf("%v: an idle cluster has committed", h.now())
 	}
+}
+
+// accountsUnlocked reports whether no server has locked the replication account of a member.
+func (h *history) accountsUnlocked() (bool, string) {
+	c, s := h.coordinator()
+	if c == nil {
+		return false, "there is no coordinator"
+	}
+	for _, host := range h.servers() {
+		locked := host.env.LastReport().Locked
+		for _, m := range s.LogMembers() {
+			if slices.Contains(locked, m.ReplicationUser()) {
+				return false, fmt.Sprintf("%s has locked the account of %s", host.name, m.Name)
+			}
+		}
+	}
+	return true, ""
 }
