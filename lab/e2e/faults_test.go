@@ -301,6 +301,10 @@ func TestOldPrimaryComesBackWithATail(t *testing.T) {
 			defer c.Close()
 			conns[i] = c
 		}
+		// No commit may be under way, or else it could reach a replica's socket and keep the later ones out of the log.
+		if _, err := conns[0].ExecContext(ctx, "FLUSH TABLES WITH READ LOCK"); err != nil {
+			t.Fatal(err)
+		}
 		var thaw []func()
 		for _, n := range st.Nodes {
 			if n.Role == "replica" {
@@ -309,6 +313,9 @@ func TestOldPrimaryComesBackWithATail(t *testing.T) {
 			}
 		}
 		e.endDumps(db) // frozen servers would still receive what is in their sockets
+		if _, err := conns[0].ExecContext(ctx, "UNLOCK TABLES"); err != nil {
+			t.Fatal(err)
+		}
 		writer := time.Now().UnixNano()
 		var sent sync.WaitGroup
 		for i, c := range conns {
@@ -322,6 +329,12 @@ func TestOldPrimaryComesBackWithATail(t *testing.T) {
 		e.eventually(30*time.Second, "all commits wait", func() (bool, string) {
 			n, err := waiting(ctx, db)
 			return err == nil && n > tail, fmt.Sprint(n, err) // the load's own writer waits, too
+		})
+		e.eventually(30*time.Second, "a logged commit waits for its acknowledgement", func() (bool, string) {
+			const query = "SELECT COUNT(*) FROM information_schema.processlist WHERE STATE LIKE 'Waiting for semi-sync%'"
+			var n int
+			err := db.QueryRowContext(ctx, query).Scan(&n)
+			return err == nil && n > 0, fmt.Sprint(n, err)
 		})
 		at := time.Now()
 		e.kill(st.Primary, sandbox.KillMysqld)
