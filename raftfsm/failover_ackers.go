@@ -92,7 +92,8 @@ func (d failoverPlanner) fallbackAckers(primary NodeID, executed gtid.Set, f []s
 		if m.ID == primary || m.ServerUUID == "" || d.s.Rebuilding(m.ID) || m.Follower || m.Maintained() {
 			continue
 		}
-		if a := (Acker{Node: m.ID, ServerUUID: m.ServerUUID}); diverged {
+		a := Acker{Node: m.ID, ServerUUID: d.latestUUID(m, f)}
+		if diverged {
 			last = append(last, a)
 		} else {
 			out = append(out, a)
@@ -102,6 +103,19 @@ func (d failoverPlanner) fallbackAckers(primary NodeID, executed gtid.Set, f []s
 		return last
 	}
 	return out
+}
+
+// latestUUID returns the server_uuid under which a member may acknowledge in the next epoch. The recorded one is outdated
+// if the member's log was truncated shortly before the failover.
+func (d failoverPlanner) latestUUID(m Member, f []sealed) string {
+	x, isSealed := find(f, func(x sealed) bool { return x.m.ID == m.ID })
+	if isSealed && d.mayUseIdentity(m.ID, x.a.ServerUUID, x.a.Position()) {
+		return x.a.ServerUUID
+	}
+	if r := d.v.Node(m.ID).Report; r != nil && d.mayUseIdentity(m.ID, r.ServerUUID, r.Position()) {
+		return r.ServerUUID
+	}
+	return m.ServerUUID
 }
 
 // unsealedAckers returns the unreachable members that may still replicate from the candidate, because it was once

@@ -3,6 +3,8 @@
 
 package raftfsm
 
+import "ha/mysqlctl/gtid"
+
 // IdentityOwner returns the member other than id to which a server_uuid belongs, or "" if id may use it. If it is
 // recorded for several members, it belongs to the one on which the cluster depends most.
 func (s *State) IdentityOwner(id NodeID, uuid string) NodeID {
@@ -52,4 +54,22 @@ func (d *facts) clonedIdentity(id NodeID) NodeID {
 		return ""
 	}
 	return d.s.IdentityOwner(id, r.ServerUUID)
+}
+
+// mayUseIdentity reports whether a member could acknowledge under a server_uuid with which it holds these transactions.
+// An empty server has to be rebuilt first, which changes its server_uuid again.
+func (d *facts) mayUseIdentity(id NodeID, uuid string, position gtid.Set) bool {
+	return uuid != "" && !position.IsEmpty() && d.s.IdentityOwner(id, uuid) == ""
+}
+
+// ackerWithNewIdentity returns an acker that runs with another server_uuid than the one in the ack set, and could
+// acknowledge under it.
+func (d *facts) ackerWithNewIdentity() (Acker, bool) {
+	return find(d.s.Ackers, func(a Acker) bool {
+		n := d.v.Node(a.Node)
+		if !d.running(n) || n.Report.ServerUUID == a.ServerUUID {
+			return false
+		}
+		return d.mayUseIdentity(a.Node, n.Report.ServerUUID, n.Report.Position())
+	})
 }

@@ -65,6 +65,11 @@ func (d *decider) abortReason(p *NodeView) reason {
 	case mine && !o.InFlight && (o.Failed >= maxPromoteFailures || missedAwait(o)):
 		return reason{CausePromotionFailed, name + " could not be promoted" + lastError(o)}
 	}
+	// Without another acker, no barrier can prove that an acker has left the ack set (R5). Only a new epoch can then
+	// record its new server_uuid.
+	if a, found := d.ackerWithNewIdentity(); found && d.running(p) && d.replication.waitsInVain() {
+		return reason{CausePromotionFailed, name + " waits for " + d.name(a.Node) + ", which has a new server identity"}
+	}
 	if d.fresh(p) && p.Report.Token.Epoch == d.s.Epoch {
 		return d.failover.diskFailure(p)
 	}

@@ -63,3 +63,50 @@ func TestStoppedMemberIsStartedWhenAStrictPromotionWaitsInVain(t *testing.T) {
 		}
 	}
 }
+
+// A former primary gets a new identity when its log is truncated, which can happen after it has entered the ack set.
+func TestStrictPromotionStartsAgainForAnAckerWithANewIdentity(t *testing.T) {
+	const renewed = "dddddddd-dddd-dddd-dddd-dddddddddddd"
+	for _, c := range []struct {
+		name, uuid string
+		empty      bool
+		waited     time.Duration
+		want       bool
+	}{
+		{name: "new identity", uuid: renewed, waited: time.Minute, want: true},
+		{name: "another acker may still attach", uuid: renewed, waited: time.Second},
+		{name: "same identity", uuid: uuidB, waited: time.Minute},
+		{name: "identity of another member", uuid: uuidC, waited: time.Minute},
+		{name: "empty server", uuid: renewed, empty: true, waited: time.Minute},
+	} {
+		s, v := healthyThree(t)
+		s.Policy.Availability = Strict
+		s.Phase, s.K, v.PhaseAge = PhasePromote, 1, c.waited
+		s.Ackers = []Acker{{Node: "b", ServerUUID: uuidB}}
+		v.Node("a").Report.Attached = nil
+		b := v.Node("b")
+		b.Detached, b.Report.ServerUUID = c.waited, c.uuid
+		if c.empty {
+			b.Report.Executed, b.Report.Received = gtid.Set{}, gtid.Set{}
+		}
+
+		revokes := slices.ContainsFunc(Decide(s, v).Commit, func(c Command) bool { return c.Kind == CmdRevoke })
+		if revokes != c.want {
+			t.Errorf("%s: the epoch is closed: %t", c.name, revokes)
+		}
+	}
+}
+
+func TestFallbackAckersHaveTheirLatestIdentity(t *testing.T) {
+	const sealedAs, reportedAs = "dddddddd-dddd-dddd-dddd-dddddddddddd", "eeeeeeee-eeee-eeee-eeee-eeeeeeeeeeee"
+	s, v := healthyThree(t)
+	executed := v.Node("a").Report.Executed
+	v.Node("c").Report.ServerUUID = reportedAs
+	b, _ := s.Member("b")
+	seals := []sealed{{m: b, a: &Answer{ServerUUID: sealedAs, Executed: executed}}}
+
+	got := newDecider(&s, &v).failover.fallbackAckers("a", executed, seals)
+	if want := []Acker{{Node: "b", ServerUUID: sealedAs}, {Node: "c", ServerUUID: reportedAs}}; !slices.Equal(got, want) {
+		t.Errorf("the ack set is %v, want %v", got, want)
+	}
+}
