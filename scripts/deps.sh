@@ -702,6 +702,7 @@ get_debian() { # DIR, suite, packages with the server first
 		root=$1 mirror=$2 keyring=$3 suite=$4
 		shift 4
 		export DEBIAN_FRONTEND=noninteractive LC_ALL=C
+		unset TMPDIR # the caller's does not exist in the new root
 		debootstrap --variant=minbase ${keyring:+--keyring="$keyring"} "$suite" "$root" "$mirror"
 		mountpoint -q "$root/proc" || mount -t proc proc "$root/proc"
 		printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d"
