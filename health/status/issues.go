@@ -91,9 +91,9 @@ func (b *statusBuilder) noQuorum() {
 	up := len(voters) - len(silent)
 	switch {
 	case len(voters) == 0:
-		b.issue(api.Critical, coded.CodeNoQuorum,
-			"", "start the other agents, and see this agent's log; `ha setup` or `ha agent` without --join bootstraps a cluster",
-			"no cluster has been bootstrapped yet")
+		// A member whose disks were wiped is in this state too, and must not be advised to bootstrap a cluster.
+		b.issue(api.Critical, coded.CodeNoQuorum, "", "start the other agents; this agent's log says what it is waiting for",
+			"this agent has not joined or bootstrapped a cluster yet")
 	case up >= need:
 		b.issue(api.Critical, coded.CodeNoQuorum, "", "wait a second; if this persists, check the agents' logs and the network between the hosts",
 			"%d of %d voting agents answer, but no coordinator is elected", up, len(voters))

@@ -49,6 +49,14 @@ func statusOf(change func(*Input)) api.Status {
 	return Build(in)
 }
 
+// A member whose disks were wiped has this status too, and a new cluster would be an empty one.
+func TestAgentWithoutAClusterIsNotAdvisedToBootstrap(t *testing.T) {
+	issue := Build(Input{Self: "a1"}).Issues[0]
+	if issue.Code != coded.CodeNoQuorum || strings.Contains(issue.Next, "bootstrap") {
+		t.Errorf("the issue is %+v", issue)
+	}
+}
+
 // The status shows that a node is a donor, which makes it unavailable for backups.
 func TestStatusOfADonor(t *testing.T) {
 	st := statusOf(func(in *Input) {

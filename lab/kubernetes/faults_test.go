@@ -136,7 +136,8 @@ func (r *release) deleteAllPods() {
 
 func (r *release) loseAllVolumes() {
 	r.run("kubectl delete pvc,pods -l " + members)
-	r.await("kubectl logs db-0 -c init | grep HA-NO-DATA")
+	// If an old pod still answers when the new db-0 starts, db-0 waits for that cluster instead.
+	r.await("kubectl logs db-0 --all-containers | grep -e HA-NO-DATA -e 'waiting to rejoin'")
 	if out, err := r.try("kubectl exec db-1 -- ha status"); err == nil {
 		r.Errorf("the other pods have started an empty cluster:\n%s", out)
 	}
