@@ -64,7 +64,8 @@ func (svc *service) Problems() (out []raftfsm.Problem) {
 	if mark, marked := datadir.ReadUnverified(svc.Config.MySQL.DataDir); marked {
 		why := mark.String()
 		if mark.Difference != "" { // the advice is not in the mark, because that stays with the old data after a rebuild
-			why += ". Rebuild the node (ha rebuild --node " + svc.Config.Name + " --from best), or repair the data; it is compared again automatically"
+			why += ". Find out which rows are right, and correct the primary where that is wrong. " +
+				"Then rebuild the node (ha rebuild --node " + svc.Config.Name + " --from best), or repair its data; it is compared again automatically"
 		}
 		if s := svc.Cluster.CachedState(); s.External != nil && s.WithReceiverAsPrimary().Primary == svc.ID {
 			why += "; to compare it with its source, " + accountHint
