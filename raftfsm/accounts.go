@@ -53,9 +53,12 @@ func (d accountPlanner) reconcile(p *NodeView) {
 			others = append(others, account)
 		}
 	}
+	locked := slices.DeleteFunc(slices.Clone(others), func(a Account) bool { return !slices.Contains(p.Report.Locked, a.User) })
 	switch {
 	case missing(ackers): // create the ackers' accounts first, because creating an account is a commit that waits for an acker
 		d.ensure(Order{To: d.s.Primary, Op: OpAccounts, Accounts: ackers})
+	case d.waitsInVain() && len(locked) > 0: // one of them may be needed as an acker
+		d.ensure(Order{To: d.s.Primary, Op: OpAccounts, Accounts: locked})
 	case missing(others) && d.s.Phase == PhaseSettled:
 		d.ensure(Order{To: d.s.Primary, Op: OpAccounts, Accounts: append(ackers, others...)})
 	case d.s.Phase == PhaseSettled:

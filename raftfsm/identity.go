@@ -3,7 +3,11 @@
 
 package raftfsm
 
-import "ha/mysqlctl/gtid"
+import (
+	"slices"
+
+	"ha/mysqlctl/gtid"
+)
 
 // IdentityOwner returns the member other than id to which a server_uuid belongs, or "" if id may use it. If it is
 // recorded for several members, it belongs to the one on which the cluster depends most.
@@ -58,18 +62,12 @@ func (d *facts) clonedIdentity(id NodeID) NodeID {
 
 // mayUseIdentity reports whether a member could acknowledge under a server_uuid with which it holds these transactions.
 // An empty server has to be rebuilt first, which changes its server_uuid again.
-func (d *facts) mayUseIdentity(id NodeID, uuid string, position gtid.Set) bool {
-	return uuid != "" && !position.IsEmpty() && d.s.IdentityOwner(id, uuid) == ""
-}
-
-// ackerWithNewIdentity returns an acker that runs with another server_uuid than the one in the ack set, and could
-// acknowledge under it.
-func (d *facts) ackerWithNewIdentity() (Acker, bool) {
-	return find(d.s.Ackers, func(a Acker) bool {
-		n := d.v.Node(a.Node)
-		if !d.running(n) || n.Report.ServerUUID == a.ServerUUID {
-			return false
-		}
-		return d.mayUseIdentity(a.Node, n.Report.ServerUUID, n.Report.Position())
+func (d *judge) mayUseIdentity(id NodeID, uuid string, position gtid.Set) bool {
+	if uuid == "" || position.IsEmpty() || d.unreliableAcks(id) {
+		return false
+	}
+	reportedByAnother := slices.ContainsFunc(d.v.Nodes, func(n NodeView) bool {
+		return n.ID != id && n.Report != nil && n.Report.ServerUUID == uuid
 	})
+	return !reportedByAnother && d.s.IdentityOwner(id, uuid) == ""
 }

@@ -24,7 +24,7 @@ func (d *decider) open() {
 		d.recheck(retryStep)
 		return
 	}
-	if d.acks.lowerK() {
+	if d.endWaiting() || d.acks.lowerK() {
 		return
 	}
 	if d.acksDiffer(p) {
@@ -65,9 +65,7 @@ func (d *decider) abortReason(p *NodeView) reason {
 	case mine && !o.InFlight && (o.Failed >= maxPromoteFailures || missedAwait(o)):
 		return reason{CausePromotionFailed, name + " could not be promoted" + lastError(o)}
 	}
-	// Without another acker, no barrier can prove that an acker has left the ack set (R5). Only a new epoch can then
-	// record its new server_uuid.
-	if a, found := d.ackerWithNewIdentity(); found && d.running(p) && d.replication.waitsInVain() {
+	if a, found := d.awaitedNewIdentity(); found && d.running(p) {
 		return reason{CausePromotionFailed, name + " waits for " + d.name(a.Node) + ", which has a new server identity"}
 	}
 	if d.fresh(p) && p.Report.Token.Epoch == d.s.Epoch {

@@ -188,12 +188,6 @@ func (d replicationPlanner) leftFloor(r *Report, acker bool) bool {
 	return !beyond.IsEmpty()
 }
 
-// waitsInVain reports whether a promotion under the strict policy has long been without enough ackers. Any member may then
-// be the one that ends it, so even a former primary is started, although its log can then no longer be truncated.
-func (d replicationPlanner) waitsInVain() bool {
-	return d.s.Policy.Availability == Strict && len(d.attached()) < d.s.K && d.v.PhaseAge > d.s.Policy.AckStalled
-}
-
 // repointAll points the other members at the new primary while it is being made writable. It skips members
 // whose latest report shows executed transactions that the new primary lacks.
 func (d replicationPlanner) repointAll() {
@@ -213,18 +207,21 @@ func (d replicationPlanner) repointAll() {
 		a, acker := d.s.Acker(m.ID)
 		dataReplaced := n.Report != nil && n.Report.Mysqld == MysqldRunning && n.Report.ServerUUID != a.ServerUUID
 		acker = acker && !dataReplaced
+		// A server that restarts after it has obeyed the order no longer replicates.
+		again := d.waitsInVain() && n.Report != nil && (n.Report.Replica == nil || !n.Report.Replica.IOWanted)
 		switch {
 		case !d.fresh(n), !acker && d.clonedIdentity(m.ID) != "":
-		case (acker || d.waitsInVain()) && n.Report.Mysqld == MysqldDown:
+		case (acker || d.waitsInVain()) && n.Report.Mysqld == MysqldDown: // a former primary's log can then no longer be truncated
 			d.ensure(Order{To: m.ID, Op: OpStart})
 		case acker && d.removeNoOps(p, n):
 		case n.Report.Mysqld != MysqldRunning || d.leftFloor(n.Report, acker):
 		case d.mustNotReplay(p, n): // it is empty, and is cloned after the promotion is complete
 		case acker:
-			d.send(d.withRefetch(d.ackOrder(m, d.primarySource(m))))
+			d.sendOrder(d.withRefetch(d.ackOrder(m, d.primarySource(m))), again)
 		case d.mayBeAcknowledged(n.Report.Received.Minus(d.s.Floor)): // do not discard received rows that clients may have been told are committed
 		case d.s.Epoch > 1:
-			d.send(d.withRefetch(Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Discard: !d.s.Floor.Contains(n.Report.Received)}))
+			follow := Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Discard: !d.s.Floor.Contains(n.Report.Received)}
+			d.sendOrder(d.withRefetch(follow), again)
 		}
 	}
 }

@@ -165,7 +165,7 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 	case rep.Lag > limit:
 		b.issue(api.Warning, coded.CodeLag, m.Name, "", "%s lags by %s%s", m.Name, seconds(rep.Lag), Colon(apply.BacklogText()))
 	}
-	_, acker := b.State.Acker(m.ID)
+	entry, acker := b.State.Acker(m.ID)
 	switch {
 	case b.external != nil || b.report == nil || b.State.KPolicy() == 0 || m.Follower || raftfsm.Spare(&b.State, b.View, m.ID):
 	case !acker:
@@ -176,6 +176,9 @@ func (b *statusBuilder) ackerIssues(m raftfsm.Member, rep *raftfsm.ReplicaReport
 			next = "see the node's other issues: because of them, it joins the ack set only while there are too few healthy replicas"
 		}
 		b.issue(api.Info, coded.CodeNotAcking, m.Name, next, "%s replicates but is not in the ack set", m.Name)
+	case entry.ServerUUID != b.Reports[m.ID].Report.ServerUUID:
+		next := waitAdvice("wait: it has to leave the ack set and enter it again")
+		b.advisedIssue(api.Info, coded.CodeNotAcking, m.Name, next, "%s has a new server identity, and is not acknowledging", m.Name)
 	case !b.attached(m.ID):
 		b.advisedIssue(api.Info, coded.CodeNotAcking,
 			m.Name, waitAdvice("wait: the replica is connecting to the primary"), "%s is in the ack set but is not acknowledging", m.Name)
