@@ -307,7 +307,7 @@ func (d *judge) fitToOverwrite(m Member) Refusal {
 		return m.refusal(coded.CodeUnlogged,
 			"may have the only copy of tables that were never replicated (ha status lists them): "+
 				"a normal rebuild retains them, but an in-place rebuild would lose them")
-	case d.mayHaveOwnWrites(m.ID):
+	case d.mayHaveOwnWrites(m.ID), ApplierFoundDifference(r):
 		return m.refusal(coded.CodeUnverified,
 			"may have rows that the primary lacks: a normal rebuild retains them, but an in-place rebuild would lose them")
 	}

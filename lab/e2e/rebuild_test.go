@@ -219,6 +219,11 @@ func TestCopy(t *testing.T) {
 		_ = c.rootRow(c.Context(), node, "SELECT @@server_uuid").Scan(&got)
 		return got != "unreachable" && got != uuid, got
 	})
+	c.healthy()
+	c.issue("HA-OLD-DATA", "replication stopped at rows or tables that differ", true)
+	if err := os.RemoveAll(filepath.Join(c.NodeDir(node), "data.old")); err != nil {
+		t.Fatal(err)
+	}
 	c.awaitClean(node)
 	t.Logf("broken: copied again and well after %s", time.Since(at).Round(10*time.Millisecond))
 	if said := c.must(0, "events"); !strings.Contains(said, "its applier has been stopped for 2s by this error: ") {

@@ -5,7 +5,10 @@
 
 package rebuild
 
-import "ha/mysqlctl/datadir"
+import (
+	"ha/mysqlctl/datadir"
+	"ha/raftfsm"
+)
 
 // noteDoubt remembers whether the old data are in doubt, here or in the cluster's state, and returns that. Call it before
 // they are replaced or removed. The doubt outlives a rebuild that fails, which may have removed the mark.
@@ -16,6 +19,14 @@ func (rb *Rebuilder) noteDoubt() bool {
 	defer rb.mu.Unlock()
 	rb.doubted = rb.doubted || marked || hasGap
 	return rb.doubted
+}
+
+// noteConflict remembers whether the applier has stopped at rows or tables that differ. Call it while mysqld still runs.
+func (rb *Rebuilder) noteConflict() {
+	report := rb.cfg.LastReport()
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	rb.conflicted = rb.conflicted || raftfsm.ApplierFoundDifference(&report)
 }
 
 // passDoubt marks a replica's copy as unverified if the old data are in doubt.
@@ -32,13 +43,19 @@ func (rb *Rebuilder) passDoubt() error {
 	return err
 }
 
-// markOldData marks old data that are both in doubt and to be kept, as are those that differ from the primary's. They may be
-// the only correct ones, but only the cluster's state says so. With the mark they are reported, and outlive later rebuilds.
+// markOldData marks old data that differ from the primary's, as the applier or the cluster's state says. They may be the
+// only correct ones. With the mark they are reported, and outlive later rebuilds.
 func (rb *Rebuilder) markOldData(keep bool) error {
-	if !keep || !rb.noteDoubt() {
-		return nil
+	rb.mu.Lock()
+	conflicted := rb.conflicted
+	rb.mu.Unlock()
+	switch {
+	case conflicted:
+		return datadir.Distrust(rb.place.DataDir, "replication stopped at rows or tables that differ, so they may have rows that the primary lacks")
+	case keep && rb.noteDoubt():
+		return datadir.Distrust(rb.place.DataDir, "they may have rows that the primary lacks")
 	}
-	return datadir.Distrust(rb.place.DataDir, "they may have rows that the primary lacks")
+	return nil
 }
 
 // forgetDoubt is called once the copy is in use.
@@ -46,4 +63,5 @@ func (rb *Rebuilder) forgetDoubt() {
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
 	rb.doubted = false
+	rb.conflicted = false
 }
