@@ -64,11 +64,15 @@ func (s *State) HasGap(id NodeID) bool {
 	return slices.ContainsFunc(s.Gaps, func(g Gap) bool { return g.Node == id })
 }
 
+// ComparisonFailed reports whether a comparison has found other rows on a member.
+func (s *State) ComparisonFailed(id NodeID) bool {
+	return slices.ContainsFunc(s.Gaps, func(g Gap) bool { return g.Node == id && g.Kind == GapCompared })
+}
+
 // MisleadsReaders reports whether a comparison has found other rows on a replica, and another replica can take its readers.
 // Only the ack set shows which replicas work. Without such a one, reads go on rather than fail.
 func (s *State) MisleadsReaders(id NodeID) bool {
-	compared := slices.ContainsFunc(s.Gaps, func(g Gap) bool { return g.Node == id && g.Kind == GapCompared })
-	return compared && slices.ContainsFunc(s.DataMembers(), func(m Member) bool {
+	return s.ComparisonFailed(id) && slices.ContainsFunc(s.DataMembers(), func(m Member) bool {
 		inService := s.IsAcker(m.ID) && !m.Leaving && !m.Maintained()
 		return inService && m.ID != s.Primary && !s.HasGap(m.ID)
 	})

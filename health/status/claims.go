@@ -149,6 +149,7 @@ func (b *statusBuilder) claimProtected(c *claim) {
 func (b *statusBuilder) claimReplicas(c *claim) {
 	for _, m := range b.members {
 		if b.isExcused(m) {
+			c.require(!b.State.ComparisonFailed(m.ID), "%s does not have the primary's data", m.Name)
 			continue
 		}
 		switch r := b.evidence(c, m); {

@@ -106,3 +106,18 @@ func TestSlowPrimaryDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestMaintenanceHidesNoDifference(t *testing.T) {
+	for kind, want := range map[raftfsm.GapKind]api.Health{raftfsm.GapCompared: api.HealthDegraded, raftfsm.GapSuspected: api.HealthOK} {
+		st := statusOf(func(in *Input) {
+			in.State.Ackers = in.State.Ackers[:1]
+			in.State.Members[2].Maintenance = "by an operator"
+			in.State.Gaps = []raftfsm.Gap{{Node: "a3", Kind: kind, Text: "app.t differs"}}
+			in.Reports["a1"].Report.Attached = []string{uuid2}
+		})
+		reported := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeUnverified })
+		if st.Health != want || reported != (want != api.HealthOK) {
+			t.Errorf("gap %s: the health is %s, with the issues %+v", kind, st.Health, st.Issues)
+		}
+	}
+}

@@ -330,6 +330,7 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	if m.Maintained() {
 		b.maintenanceIssue(m)
 		if m.ID != b.State.Primary {
+			b.differenceInMaintenance(m)
 			return
 		}
 	}

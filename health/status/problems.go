@@ -33,6 +33,15 @@ func (b *statusBuilder) isExcused(m raftfsm.Member) bool {
 	return m.Maintained() && m.ID != b.State.Primary
 }
 
+// differenceInMaintenance reports that a replica under maintenance differs. That is not excused, because the primary may be
+// the one that is wrong.
+func (b *statusBuilder) differenceInMaintenance(m raftfsm.Member) {
+	if b.State.ComparisonFailed(m.ID) {
+		next := "`ha verify --data` shows the difference; after the maintenance, `ha status` says how to resolve it"
+		b.issue(api.Warning, coded.CodeUnverified, m.Name, next, "%s does not have the primary's data", m.Name)
+	}
+}
+
 // problemsOf returns the problems of a live member that count.
 func (b *statusBuilder) problemsOf(m raftfsm.Member) (counted []raftfsm.Problem) {
 	for _, p := range b.Reports[m.ID].Report.Problems {
