@@ -115,7 +115,7 @@ func (d rebuildPlanner) autoRebuildObstacle(m Member) (NodeID, obstacle) {
 	case d.isCopySource(m.ID):
 		return "", obstacle{text: " and is the source of a running rebuild or backup"}
 	case len(cands) > 0 && cands[0].refusal.Code != "" && cands[0].refusal.Code != coded.CodeDonorBusy && len(d.s.Rebuilds) == 0:
-		return "", obstacle{noDonor, cands[0].refusal.Text}
+		return "", obstacle{noDonor + " (" + cands[0].refusal.Text + ")", cands[0].refusal.Text}
 	case len(cands) == 0 || cands[0].refusal.Code != "" || len(d.s.Rebuilds) >= d.s.Policy.rebuildCap():
 		return "", obstacle{text: noDonor}
 	}

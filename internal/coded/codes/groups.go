@@ -235,8 +235,10 @@ var Groups = []Group{
 		{"HA-NO-ENGINE", Explains, "One of the hosts cannot use the selected copy engine, or the engine cannot copy a table.",
 			"Install the copy tool on both hosts, or use `--engine clone`. If the message names tables, recreate them without `DATA DIRECTORY`."},
 		{"HA-PLACE", Explains,
-			"The data directory cannot be replaced: the agent lacks write permission, or some of mysqld's files are outside it or on a separate disk.",
-			"Set `mysql.data_dir` to a directory or mount point that the agent can write to and that holds all of mysqld's files."},
+			"The data directory cannot be replaced: too many directories of old data are kept, the agent lacks write permission, " +
+				"or some of mysqld's files are outside it or on a separate disk.",
+			"Remove the old data that the message names. Otherwise set `mysql.data_dir` to a directory or mount point " +
+				"that the agent can write to and that holds all of mysqld's files."},
 		{"HA-DENIED", Explains, "The donor does not accept the replication account.", "Wait: ha repairs the account and retries the copy."},
 		{"HA-LOCKED", Explains, "The replication account is locked on the donor.", "Wait: ha unlocks the account and retries the copy."},
 		{"HA-EXPIRED", Explains, "The password of the replication account has expired on the donor.", "Wait: ha renews the password and retries the copy."},
