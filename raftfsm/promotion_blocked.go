@@ -20,14 +20,29 @@ func (d *decider) endWaiting() bool {
 		d.commit(Command{Kind: CmdAcks, Ackers: d.s.Ackers, K: d.s.KPolicy(), Why: "policy"})
 		return true
 	}
-	for _, lease := range d.s.Rebuilds {
-		m, _ := d.s.Member(lease.Recipient)
-		d.rebuilds.run(lease, d.v.Node(m.ID), m)
+	for _, m := range d.s.DataMembers() {
+		d.continueRebuild(m)
 		if len(d.out.Commit) > 0 {
 			return true
 		}
 	}
 	return false
+}
+
+// continueRebuild brings a member's rebuild to an end. It lets none begin in place, because the primary that has failed
+// may have been the reason why the member's data were not needed.
+func (d *decider) continueRebuild(m Member) {
+	n := d.v.Node(m.ID)
+	lease, leased := d.s.Rebuild(m.ID)
+	begun := n.Report != nil && n.Report.Rebuild != nil && n.Report.Rebuild.Index == lease.Index
+	switch {
+	case !leased:
+		d.rebuilds.cancelOrphan(n, m)
+	case lease.InPlace && !begun:
+		d.rebuilds.endRebuild(m.ID, "the primary has changed")
+	default:
+		d.rebuilds.run(lease, n, m)
+	}
 }
 
 // awaitedNewIdentity returns an acker that could end the promotion, but runs with another server_uuid than the one in the

@@ -91,3 +91,21 @@ func TestBlockedPromotionFollowsAPolicyOfFewerAcks(t *testing.T) {
 		t.Errorf("k stays 2: %s", d.Why)
 	}
 }
+
+func TestBlockedPromotionBeginsNoRebuildInPlace(t *testing.T) {
+	s, v := blockedPromotion(t, ackB)
+	s.Rebuilds = []Rebuild{{Recipient: "c", Donor: "b", Index: 9, Copying: Copying{InPlace: true}}}
+
+	if d := Decide(s, v); len(d.Commit) != 1 || d.Commit[0].Kind != CmdRebuildEnd {
+		t.Errorf("the rebuild goes on: %+v", d)
+	}
+}
+
+func TestBlockedPromotionStopsACanceledRebuild(t *testing.T) {
+	s, v := blockedPromotion(t, ackB)
+	v.Node("c").Report.Rebuild = &RebuildReport{Index: 9, Phase: CopyReady}
+
+	if d := Decide(s, v); !slices.ContainsFunc(d.Do, func(o Order) bool { return o.Op == OpEndRebuild }) {
+		t.Errorf("the agent keeps waiting: %+v", d)
+	}
+}

@@ -154,6 +154,11 @@ func (r *Report) refusedBySource() bool {
 	return r.Mysqld == MysqldRunning && r.Replica != nil && !r.Replica.IORunning && r.Replica.ioClass() == ClassRefused
 }
 
+// lostItsSource reports whether a server does not try to receive, although no source has refused it.
+func (r *Report) lostItsSource() bool {
+	return r.Replica == nil || !r.Replica.IOWanted && !r.refusedBySource()
+}
+
 // WhyPurged is the reason for rebuilding a replica whose missing transactions were purged.
 const WhyPurged = "it needs transactions that the primary has purged"
 
@@ -208,7 +213,7 @@ func (d replicationPlanner) repointAll() {
 		dataReplaced := n.Report != nil && n.Report.Mysqld == MysqldRunning && n.Report.ServerUUID != a.ServerUUID
 		acker = acker && !dataReplaced
 		// A server that restarts after it has obeyed the order no longer replicates.
-		again := d.waitsInVain() && n.Report != nil && (n.Report.Replica == nil || !n.Report.Replica.IOWanted)
+		again := d.waitsInVain() && n.Report != nil && n.Report.lostItsSource()
 		switch {
 		case !d.fresh(n), !acker && d.clonedIdentity(m.ID) != "":
 		case (acker || d.waitsInVain()) && n.Report.Mysqld == MysqldDown: // a former primary's log can then no longer be truncated
