@@ -38,6 +38,16 @@ const (
 	ClassOther              ErrorClass = "other"                // any other error
 )
 
+// MayShowDifference reports whether an applier error may come from rows or tables that differ from the source's. Many
+// errors can, so only the causes that cannot are listed.
+func (r ReplicaReport) MayShowDifference() bool {
+	switch r.Decoded().SQLClass {
+	case "", ClassDiskFull, ClassLockWait, ClassNoFeature:
+		return false
+	}
+	return !r.Damaged
+}
+
 // StartError says why the last attempt to start mysqld failed.
 type StartError struct {
 	Text  string     `json:"text"`

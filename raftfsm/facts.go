@@ -125,16 +125,6 @@ func ReportsDifference(r *Report) bool {
 	})
 }
 
-// ApplierFoundDifference reports whether a node's applier has stopped because its rows or tables differ from the source's.
-// Like a comparison, that does not show which of them is wrong.
-func ApplierFoundDifference(r *Report) bool {
-	if r == nil || r.Replica == nil {
-		return false
-	}
-	class := r.Replica.Decoded().SQLClass
-	return class == ClassDataDiffer || class == ClassDefinitionDiffers
-}
-
 // HasProblem reports whether a node's report contains a problem with the given code.
 func HasProblem(r *Report, code string) bool {
 	return r != nil && slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.Code == code })

@@ -307,7 +307,11 @@ func (d *judge) fitToOverwrite(m Member) Refusal {
 		return m.refusal(coded.CodeUnlogged,
 			"may have the only copy of tables that were never replicated (ha status lists them): "+
 				"a normal rebuild retains them, but an in-place rebuild would lose them")
-	case d.mayHaveOwnWrites(m.ID), ApplierFoundDifference(r):
+	case r.Replica != nil && r.Replica.MayShowDifference() && !d.s.Outdated(m.ID):
+		return m.refusal(coded.CodeUnverified,
+			"has a replication error, and may have rows that the primary lacks: a normal rebuild retains them, "+
+				"but an in-place rebuild would lose them. Save those rows and repair the error first")
+	case d.mayHaveOwnWrites(m.ID):
 		return m.refusal(coded.CodeUnverified,
 			"may have rows that the primary lacks: a normal rebuild retains them, but an in-place rebuild would lose them")
 	}

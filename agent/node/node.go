@@ -215,6 +215,7 @@ func (n *Node) wire() {
 		Tokens: n.tokens, Supervisor: n.sup, Fence: n.fence, Clock: cfg.Clock, Log: n.log, DataDir: cfg.DataDir,
 		InMaintenance: n.inMaintenance, Slowdown: n.slow, NewReport: n.newReport, Send: cfg.Send,
 		OnReplicaLeftovers: func() { wait.Signal(housekeeping) },
+		OnConflict:         func(number int) { n.rebuild.NoteConflict(number) },
 	}
 	if cfg.WitnessLog != nil {
 		observing.FillWitness = cfg.WitnessLog.Fill

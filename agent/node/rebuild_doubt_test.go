@@ -3,8 +3,10 @@ package node
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,6 +14,7 @@ import (
 
 	"ha/agent/node/mysqld"
 	"ha/agent/node/nodetest"
+	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
 	"ha/raftfsm"
 )
@@ -62,6 +65,50 @@ func TestOldDataThatDifferOutliveTheNextRebuild(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Replication errors, repairs and restarts of the agent follow each other at random. A rebuild then keeps the old data
+// if any of the errors can have come from differing data.
+func TestOldDataOutliveAReplicationError(t *testing.T) {
+	showsDifference := map[int]bool{1062: true, 1032: true, 1138: true, 1054: true, 1205: false, 1114: false, 1927: false, 0: false}
+	numbers := slices.Sorted(maps.Keys(showsDifference))
+	for seed := range uint64(30) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			inBubble(t, func(b *bench) {
+				w := newDoubtWorld(b, seed)
+				b.mustOrder(raftfsm.Order{Token: tok(2, 20, 1), Op: raftfsm.OpFollow, Source: source("n2")})
+				differs := false
+				for range 2 {
+					number := numbers[w.random.IntN(len(numbers))]
+					differs = differs || showsDifference[number]
+					w.failApplier(number)
+					if w.random.IntN(2) == 0 {
+						b.end()
+						b.begin()
+					}
+				}
+				b.mustOrder(rebuildOrder(b.next().Step, 1))
+				if r := b.ended(1); !r.Done {
+					t.Fatalf("%+v", r)
+				}
+				b.mustOrder(raftfsm.Order{Token: b.next(), Op: raftfsm.OpFollow, Source: source("n2")})
+				time.Sleep(time.Minute)
+				if kept := len(b.leftovers()) > 0; kept != differs {
+					t.Errorf("the old data may differ: %t; they are kept: %t", differs, kept)
+				}
+			})
+		})
+	}
+}
+
+// failApplier shows an error for a few seconds, as if an operator then skipped the transaction. 0 is no error.
+func (w *doubtWorld) failApplier(number int) {
+	if number == 0 {
+		return
+	}
+	w.b.md.Set(func(s *nodetest.State) { s.ApplierError = mysqlctl.ReplicaError{Number: number, Text: "failed"} })
+	time.Sleep(5 * time.Second)
+	w.b.md.Set(func(s *nodetest.State) { s.ApplierError = mysqlctl.ReplicaError{} })
 }
 
 type doubtWorld struct {

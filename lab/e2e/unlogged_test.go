@@ -152,7 +152,7 @@ func TestOldDataOfAReplicaWithADuplicateKeyAreKept(t *testing.T) {
 	c.must(coded.ExitRefused, "rebuild", "--node", node, "--from", st.Primary, "--in-place", "--dry-run")
 	c.must(0, "rebuild", "--node", node, "--from", st.Primary, "--wait", "90s")
 	e.healthy()
-	e.issue(coded.CodeOldData, "replication stopped at rows or tables that differ", true)
+	e.issue(coded.CodeOldData, "their replication had stopped", true)
 	if _, err := os.Stat(filepath.Join(e.NodeDir(node), "data.old", "app", "early.ibd")); err != nil {
 		t.Errorf("the only copy of row 2 is gone: %v", err)
 	}

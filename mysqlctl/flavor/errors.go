@@ -125,6 +125,11 @@ type ReplicaError struct {
 // Class returns the class of the error.
 func (e ReplicaError) Class() Class { return ClassifyNumber(e.Number) }
 
+// Interrupted reports whether the applier was stopped from outside: by a shutdown, by KILL, or by another worker's failure.
+func (e ReplicaError) Interrupted() bool {
+	return e.Number == 1053 || e.Number == 1317 || e.Number == 1927 || e.Number == 1964
+}
+
 // SourceRefused reports whether the source has answered, but cannot send its binary log.
 func (e ReplicaError) SourceRefused() bool { return e.Number == 1236 || e.Number == 13114 }
 

@@ -61,6 +61,7 @@ func (s *State) replicaStatus() *mysqlctl.ReplicaStatus {
 		r.IOState = "Connecting"
 	}
 	r.IOError = s.ioErr
+	r.SQLError = s.ApplierError
 	if s.applying {
 		r.SQLState = "Yes"
 	}

@@ -78,6 +78,8 @@ type State struct {
 	probedAt       time.Time
 	Probes         int // calls of ProbeDisk
 
+	ApplierError mysqlctl.ReplicaError // what the status shows; it does not stop the applier
+
 	// Log lists the effects in order. Hang, Fail and After use the same names, most of which are those of the methods.
 	Log   []string
 	Hang  map[string]bool         // the statement returns only after its context has ended

@@ -6,8 +6,9 @@
 package rebuild
 
 import (
+	"time"
+
 	"ha/mysqlctl/datadir"
-	"ha/raftfsm"
 )
 
 // noteDoubt remembers whether the old data are in doubt, here or in the cluster's state, and returns that. Call it before
@@ -21,12 +22,11 @@ func (rb *Rebuilder) noteDoubt() bool {
 	return rb.doubted
 }
 
-// noteConflict remembers whether the applier has stopped at rows or tables that differ. Call it while mysqld still runs.
-func (rb *Rebuilder) noteConflict() {
-	report := rb.cfg.LastReport()
-	rb.mu.Lock()
-	defer rb.mu.Unlock()
-	rb.conflicted = rb.conflicted || raftfsm.ApplierFoundDifference(&report)
+// NoteConflict records an applier error that may come from differing data, so that a rebuild keeps them.
+func (rb *Rebuilder) NoteConflict(number int) {
+	if err := datadir.NoteConflict(rb.place.DataDir, number, time.Now()); err != nil {
+		rb.log.Debug("cannot record a replication error", "err", err) // the next poll tries again
+	}
 }
 
 // passDoubt marks a replica's copy as unverified if the old data are in doubt.
@@ -43,19 +43,13 @@ func (rb *Rebuilder) passDoubt() error {
 	return err
 }
 
-// markOldData marks old data that differ from the primary's, as the applier or the cluster's state says. They may be the
-// only correct ones. With the mark they are reported, and outlive later rebuilds.
+// markOldData marks old data that are both in doubt and to be kept, as are those that differ from the primary's. They may be
+// the only correct ones, but only the cluster's state says so. With the mark they are reported, and outlive later rebuilds.
 func (rb *Rebuilder) markOldData(keep bool) error {
-	rb.mu.Lock()
-	conflicted := rb.conflicted
-	rb.mu.Unlock()
-	switch {
-	case conflicted:
-		return datadir.Distrust(rb.place.DataDir, "replication stopped at rows or tables that differ, so they may have rows that the primary lacks")
-	case keep && rb.noteDoubt():
-		return datadir.Distrust(rb.place.DataDir, "they may have rows that the primary lacks")
+	if !keep || !rb.noteDoubt() {
+		return nil
 	}
-	return nil
+	return datadir.Distrust(rb.place.DataDir, "they may have rows that the primary lacks")
 }
 
 // forgetDoubt is called once the copy is in use.
@@ -63,5 +57,4 @@ func (rb *Rebuilder) forgetDoubt() {
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
 	rb.doubted = false
-	rb.conflicted = false
 }

@@ -23,6 +23,9 @@ func knownDifference(p xtra.Place, old xtra.Replaced) string {
 	if mark, marked := datadir.ReadUnverified(p.Old()); marked {
 		return "the old data were never verified to match the primary (" + mark.String() + ")"
 	}
+	if conflict, found := datadir.ReadConflict(p.Old()); found {
+		return "the old data may have rows that the primary lacks, because their replication had stopped (" + conflict + ")"
+	}
 	if old.Unlogged {
 		if only := p.OnlyOld(); len(only) > 0 {
 			return "the old data have tables that were created without binary logging, and that the copy lacks: " + abbreviateTables(only)

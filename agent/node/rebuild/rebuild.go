@@ -114,7 +114,6 @@ type Rebuilder struct {
 
 	fromPrimary bool // the donor is the primary
 	doubted     bool // see noteDoubt
-	conflicted  bool // see noteConflict
 }
 
 // New returns an idle rebuilder.
@@ -190,7 +189,6 @@ func (rb *Rebuilder) Begin(o raftfsm.Order) error {
 	if run == nil {
 		return coded.Refused(coded.CodeBusy, "the agent is stopping")
 	}
-	rb.noteConflict()
 	copying, cancel := context.WithCancelCause(run)
 	done := make(chan struct{})
 	fromPrimary := rb.cfg.Primary != nil && rb.cfg.Primary() == o.Source.Node

@@ -98,7 +98,6 @@ func (rb *Rebuilder) mayCopyOver(ctx context.Context, o raftfsm.Order) error {
 }
 
 func (rb *Rebuilder) putInPlace(ctx context.Context, o raftfsm.Order, old xtra.Replaced) error {
-	rb.noteConflict()
 	if err := rb.clearEarlierOldData(); err != nil {
 		return err
 	}
