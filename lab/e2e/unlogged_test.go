@@ -106,6 +106,16 @@ func TestFormerPrimaryThatDifferedIsComparedWhenItReturns(t *testing.T) {
 	e.check()
 }
 
+// createEarlyTable creates the table app.early, and waits until a replica has it.
+func (c copies) createEarlyTable(primary, node string) {
+	c.Helper()
+	c.exec(primary, "CREATE TABLE early (id INT PRIMARY KEY)")
+	c.eventually(20*time.Second, "the table at "+node, func() (bool, string) {
+		got := c.value(node, "SELECT COUNT(*) FROM information_schema.tables WHERE table_name = 'early'")
+		return got == "1", got
+	})
+}
+
 // A comparison does not show which side is wrong, so the old data of a replica that differs outlive its rebuilds.
 func TestOldDataOfAReplicaThatDiffersAreKept(t *testing.T) {
 	needsTwoReplicas(t)
@@ -113,11 +123,7 @@ func TestOldDataOfAReplicaThatDiffersAreKept(t *testing.T) {
 	c := copies{e}
 	st := e.healthy()
 	node := replicasOf(st)[0]
-	e.exec(st.Primary, "CREATE TABLE early (id INT PRIMARY KEY)")
-	e.eventually(20*time.Second, "the table at "+node, func() (bool, string) {
-		got := c.value(node, "SELECT COUNT(*) FROM information_schema.tables WHERE table_name = 'early'")
-		return got == "1", got
-	})
+	c.createEarlyTable(st.Primary, node)
 	e.writeOnReplica(node, "SET sql_log_bin = 0", "INSERT INTO app.early VALUES (1)")
 	c.must(1, "verify", "--data")
 	e.issue(coded.CodeUnverified, node+" differs from", true)
@@ -140,11 +146,7 @@ func TestOldDataOfAReplicaWithADuplicateKeyAreKept(t *testing.T) {
 	c := copies{e}
 	st := e.healthy()
 	node := replicasOf(st)[0]
-	e.exec(st.Primary, "CREATE TABLE early (id INT PRIMARY KEY)")
-	e.eventually(20*time.Second, "the table at "+node, func() (bool, string) {
-		got := c.value(node, "SELECT COUNT(*) FROM information_schema.tables WHERE table_name = 'early'")
-		return got == "1", got
-	})
+	c.createEarlyTable(st.Primary, node)
 	e.writeOnReplica(node, "SET sql_log_bin = 0", "INSERT INTO app.early VALUES (1), (2)")
 	e.exec(st.Primary, "INSERT INTO early VALUES (1)")
 	e.issue(coded.CodeNotReplicating, "Duplicate entry", true)
