@@ -137,7 +137,7 @@ func (r *release) deleteAllPods() {
 func (r *release) loseAllVolumes() {
 	r.run("kubectl delete pvc,pods -l " + members)
 	// If an old pod still answers when the new db-0 starts, db-0 waits for that cluster instead.
-	r.await("kubectl logs db-0 --all-containers | grep -e HA-NO-DATA -e 'waiting to rejoin'")
+	r.await("kubectl logs db-0 -c init | grep HA-NO-DATA || kubectl logs db-0 | grep 'waiting to rejoin'")
 	if out, err := r.try("kubectl exec db-1 -- ha status"); err == nil {
 		r.Errorf("the other pods have started an empty cluster:\n%s", out)
 	}
