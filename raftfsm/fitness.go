@@ -297,23 +297,15 @@ func (d *judge) fitToOverwrite(m Member) Refusal {
 	case r.Mysqld != MysqldRunning && (d.lossyEpoch(m.ServerUUID) || d.hadLoss()): // mysqld may have committed more rows after the member's last report
 		return m.refusal(coded.CodeNeeded, "may hold the last copy of acknowledged rows: its data cannot be removed before the rebuild")
 	case !errant.IsEmpty():
-		return m.refusal(coded.CodeErrant,
-			"holds transactions that no other member has ("+d.forDisplay(errant, p, d.v.Node(m.ID)).String()+
-				"): a normal rebuild retains them, but an in-place rebuild would lose them")
+		return m.wouldLoseRows(coded.CodeErrant, "holds transactions that no other member has ("+d.forDisplay(errant, p, d.v.Node(m.ID)).String()+")")
 	case HasProblem(r, coded.CodeUnverified):
-		return m.refusal(coded.CodeUnverified,
-			"has data that are not proven to match the primary's: a normal rebuild retains them, but an in-place rebuild would lose them")
+		return m.wouldLoseRows(coded.CodeUnverified, "has data that are not proven to match the primary's")
 	case d.hasUnloggedTables() && !d.s.Outdated(m.ID):
-		return m.refusal(coded.CodeUnlogged,
-			"may have the only copy of tables that were never replicated (ha status lists them): "+
-				"a normal rebuild retains them, but an in-place rebuild would lose them")
-	case r.Replica != nil && r.Replica.MayShowDifference() && !d.s.Outdated(m.ID):
-		return m.refusal(coded.CodeUnverified,
-			"has a replication error, and may have rows that the primary lacks: a normal rebuild retains them, "+
-				"but an in-place rebuild would lose them. Save those rows and repair the error first")
+		return m.wouldLoseRows(coded.CodeUnlogged, "may have the only copy of tables that were never replicated (ha status lists them)")
+	case hadConflict(r) && !d.s.Outdated(m.ID):
+		return m.wouldLoseRows(coded.CodeUnverified, "has had a replication error, and may have rows that the primary lacks")
 	case d.mayHaveOwnWrites(m.ID):
-		return m.refusal(coded.CodeUnverified,
-			"may have rows that the primary lacks: a normal rebuild retains them, but an in-place rebuild would lose them")
+		return m.wouldLoseRows(coded.CodeUnverified, "may have rows that the primary lacks")
 	}
 	for _, o := range d.s.DataMembers() {
 		if o.ID != m.ID && o.ID != d.s.Primary && d.fitness(o.ID, UseDonate).Code == "" {
@@ -325,6 +317,13 @@ func (d *judge) fitToOverwrite(m Member) Refusal {
 		return Refusal{} // the member's data could not replace the primary's anyway
 	}
 	return m.refusal(coded.CodeNeeded, "has the only good copy apart from the primary's: its data cannot be deleted until another replica is healthy")
+}
+
+// wouldLoseRows refuses to overwrite data that may be needed, and says how an operator can give them up.
+func (m Member) wouldLoseRows(code, why string) Refusal {
+	return m.refusal(code, why+": a normal rebuild retains them, but an in-place rebuild would lose them. "+
+		"If the disk is too small, save the rows that you need, run `ha mysqld stop "+m.Name+"`, empty its MySQL data directory, "+
+		"and run `ha mysqld start "+m.Name+"`")
 }
 
 // lostData reports whether a member's answer shows that it has lost data: its server_uuid has changed, or it has

@@ -53,6 +53,14 @@ func TestFitness(t *testing.T) {
 		{"idempotent", "b", says("HA-EXEC-MODE"), "- - - UNVERIFIED EXEC-MODE EXEC-MODE - -"},
 		{"delayed", "b", says(coded.CodeDelay), "DELAY - DELAY - - - - -"},
 		{"unverified", "b", says(coded.CodeUnverified), "UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED - UNVERIFIED"},
+		{"stopped by a conflict", "b", func(_ *State, _, b *Report) {
+			b.Conflict, b.Replica.SQLRunning, b.Replica.SQLError = "error 1062", false, "1062 duplicate"
+		}, "- NOT-FOLLOWING - NOT-FOLLOWING - - - UNVERIFIED"},
+		{"past a conflict", "b", func(_ *State, _, b *Report) { b.Conflict = "error 1062" }, "- UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED - - UNVERIFIED"},
+		{"delayed, and past a conflict", "b", func(_ *State, _, b *Report) {
+			b.Conflict, b.Problems = "error 1062", []Problem{{Code: coded.CodeDelay}}
+		},
+			"DELAY - DELAY - - - - UNVERIFIED"},
 		{"started unverified", "b", func(s *State, _, b *Report) {
 			s.Members[1].NoPromote, b.Problems = true, []Problem{{Code: coded.CodeUnverified}}
 		}, "UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED - UNVERIFIED"},

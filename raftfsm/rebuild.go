@@ -168,10 +168,12 @@ func (d rebuildPlanner) handleRequest(n *NodeView, m Member) bool {
 	}
 	// After a failed in-place attempt, the old data are already gone and need no check.
 	if req.InPlace && (m.RebuildsFailed == 0 || n.Report.Mysqld == MysqldRunning) {
-		if refusal := d.fitness(m.ID, UseOverwrite); refusal.Code == coded.CodeErrant {
+		switch refusal := d.fitness(m.ID, UseOverwrite); refusal.Code {
+		case "":
+		case coded.CodeErrant, coded.CodeUnverified, coded.CodeUnlogged: // the operator did not know this when asking
 			d.endRebuild(m.ID, refusal.Text)
 			return true
-		} else if refusal.Code != "" {
+		default:
 			d.explainFor(m.ID, "is waiting to be rebuilt: %s", refusal.Text)
 			return false
 		}

@@ -44,7 +44,7 @@ func NewService(comparer *Comparer, admin *mysqlctl.Server, announce func(contex
 	peers := NewComparer(comparer.Env) // a second comparer, because the watcher closes its connections after each use
 	svc.watcher = New(Config{Self: svc.ID, File: filepath.Join(svc.Config.DataDir, statefile.Integrity.Name), Server: serverOf(admin), Log: svc.Log,
 		State: svc.Cluster.Watch, Report: svc.LastReport, CompareTables: peers.tables, CompareRows: peers.rows,
-		Notify: svc.ReportNow,
+		Notify: svc.ReportNow, DataDir: svc.Config.MySQL.DataDir,
 		Distrust: func(why string) error {
 			return datadir.Distrust(svc.Config.MySQL.DataDir, why)
 		}})
@@ -90,6 +90,7 @@ func (svc *service) Routes(mux *http.ServeMux) {
 
 // FillReport adds the watcher's findings. While members differ, it rules out a rebuild from the binary logs.
 func (svc *service) FillReport(r *raftfsm.Report) {
+	svc.fillConflict(r)
 	if svc.watcher == nil {
 		return
 	}

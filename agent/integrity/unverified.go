@@ -31,12 +31,13 @@ const (
 // comparison runs after a rebuild, to confirm that the node's old data can be deleted.
 const backgroundShare = 0.2
 
-// verifyLoop asks the primary for a data comparison whenever this node's data are marked as unverified. It also
-// asks after a rebuild, because the old data are deleted only once the new data are verified.
+// verifyLoop asks the primary for a data comparison whenever this node's data are marked as unverified, or its applier has
+// got past a conflict. It also asks after a rebuild, because the old data are deleted only once the new data are verified.
 func (svc *service) verifyLoop(ctx context.Context) {
 	pause := verifyEvery
 	for was := host.Unverified(svc.Config); awaitRetry(ctx, pause, svc.comparer.sums.Load, svc.question) == nil; {
-		if pause = verifyEvery; host.Unverified(svc.Config) || rebuild.AwaitsComparison(svc.Config.MySQL.DataDir) {
+		pause = verifyEvery
+		if host.Unverified(svc.Config) || svc.conflictAwaitsComparison() || rebuild.AwaitsComparison(svc.Config.MySQL.DataDir) {
 			pause = svc.verifyOwn(ctx)
 		}
 		if now := host.Unverified(svc.Config); was && !now {
@@ -125,7 +126,9 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 // compareWith has the primary p compare its data with this replica's, and records the result.
 func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again time.Duration) {
 	dir := svc.Config.MySQL.DataDir
-	mark, doubted := datadir.ReadUnverified(dir)
+	mark, marked := datadir.ReadUnverified(dir)
+	conflict, hadConflict := datadir.ReadConflict(dir)
+	doubted := marked || hadConflict
 	ask := api.AskVerify{Nodes: []string{string(svc.ID)}}
 	if !doubted {
 		ask.Share = backgroundShare
@@ -157,7 +160,7 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 	default:
 		svc.Log.Info("this node's data matches the primary's", "rows", result.Rows, "took", time.Since(began).Round(time.Millisecond))
 		svc.differedFrom.Store(nil)
-		err = datadir.Trust(dir, mark)
+		err = errors.Join(datadir.ForgetConflict(dir, conflict), datadir.Trust(dir, mark))
 		if rebuild.AwaitsComparison(dir) {
 			err = errors.Join(err, xtra.Place{DataDir: dir}.SetCompared())
 		}

@@ -54,6 +54,8 @@ type Config struct {
 	Self   raftfsm.NodeID
 	File   string // the file that keeps the findings across restarts of the agent
 	Server Server
+	// DataDir is the server's data directory.
+	DataDir string
 	// State returns the replicated state, and a channel that is closed when it changes.
 	State func() (raftfsm.State, <-chan struct{})
 	// Report returns this node's last report, and Notify makes the node send a new one.

@@ -184,7 +184,7 @@ var (
 		Holds:     "why the data must be compared with the primary's, as JSON of format 2; format 1 is a sentence",
 		IfDamaged: stillMarked})
 	Conflict = declare(File{Name: "ha.conflict", Place: Server, Durable: true, Mode: 0o644,
-		Holds:     "the first replication error that may have come from differing data; a rebuild then keeps them",
+		Holds:     "a replication error that may have come from differing data; it stays until they are found equal",
 		IfDamaged: stillMarked})
 	Crashed = declare(File{Name: "ha.crashed", Place: Server, Durable: true, Mode: 0o644,
 		Holds:     "marks that a crash or the applier is the reason for that",

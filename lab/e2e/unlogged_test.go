@@ -139,28 +139,6 @@ func TestOldDataOfAReplicaThatDiffersAreKept(t *testing.T) {
 	e.check()
 }
 
-// A duplicate key does not show which side is wrong either, and no comparison can run while the applier is stopped.
-func TestOldDataOfAReplicaWithADuplicateKeyAreKept(t *testing.T) {
-	needsTwoReplicas(t)
-	e := newE2E(t, "127.0.119.0")
-	c := copies{e}
-	st := e.healthy()
-	node := replicasOf(st)[0]
-	c.createEarlyTable(st.Primary, node)
-	e.writeOnReplica(node, "SET sql_log_bin = 0", "INSERT INTO app.early VALUES (1), (2)")
-	e.exec(st.Primary, "INSERT INTO early VALUES (1)")
-	e.issue(coded.CodeNotReplicating, "Duplicate entry", true)
-
-	c.must(coded.ExitRefused, "rebuild", "--node", node, "--from", st.Primary, "--in-place", "--dry-run")
-	c.must(0, "rebuild", "--node", node, "--from", st.Primary, "--wait", "90s")
-	e.healthy()
-	e.issue(coded.CodeOldData, "their replication had stopped", true)
-	if _, err := os.Stat(filepath.Join(e.NodeDir(node), "data.old", "app", "early.ibd")); err != nil {
-		t.Errorf("the only copy of row 2 is gone: %v", err)
-	}
-	e.check()
-}
-
 // If the primary's agent dies while a clone is verified, the old data stays until the next comparison.
 func TestComparisonOfACopyBreaksOff(t *testing.T) {
 	e := newE2E(t, "127.0.160.0")

@@ -22,11 +22,16 @@ func (rb *Rebuilder) noteDoubt() bool {
 	return rb.doubted
 }
 
-// NoteConflict records an applier error that may come from differing data, so that a rebuild keeps them.
+// NoteConflict records an applier error that may come from differing data, so that a rebuild keeps them. It is called
+// at every poll while the error lasts.
 func (rb *Rebuilder) NoteConflict(number int) {
-	if err := datadir.NoteConflict(rb.place.DataDir, number, time.Now()); err != nil {
-		rb.log.Debug("cannot record a replication error", "err", err) // the next poll tries again
+	err := datadir.NoteConflict(rb.place.DataDir, number, time.Now())
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	if err != nil && !rb.conflictUnsaved {
+		rb.log.Warn("cannot record a replication error: run `ha verify --data` once it is repaired", "err", err)
 	}
+	rb.conflictUnsaved = err != nil
 }
 
 // passDoubt marks a replica's copy as unverified if the old data are in doubt.

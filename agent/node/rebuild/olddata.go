@@ -24,7 +24,7 @@ func knownDifference(p xtra.Place, old xtra.Replaced) string {
 		return "the old data were never verified to match the primary (" + mark.String() + ")"
 	}
 	if conflict, found := datadir.ReadConflict(p.Old()); found {
-		return "the old data may have rows that the primary lacks, because their replication had stopped (" + conflict + ")"
+		return "the old data may have rows that the primary lacks, because their replication had stopped (" + conflict.Text + ")"
 	}
 	if old.Unlogged {
 		if only := p.OnlyOld(); len(only) > 0 {

@@ -1,0 +1,28 @@
+package integrity
+
+import (
+	"testing"
+	"time"
+
+	"ha/mysqlctl/datadir"
+	"ha/raftfsm"
+)
+
+func TestPromotionPassesAConflictToTheReplicas(t *testing.T) {
+	for primary, promoted := range map[raftfsm.NodeID]bool{"a": true, "b": false} {
+		w := watcherOf(t, "a")
+		w.cfg.DataDir = t.TempDir()
+		if err := datadir.NoteConflict(w.cfg.DataDir, 1062, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		s := &raftfsm.State{Primary: primary, Phase: raftfsm.PhaseSettled, Level: raftfsm.LevelPrecautions, Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}}}
+		w.compareAfterConflict(s)
+
+		gaps := New(w.cfg).Integrity().Gaps // as after a restart of the agent
+		suspected := len(gaps) == 1 && gaps[0].Node == "b" && gaps[0].Kind == raftfsm.GapSuspected
+		_, stays := datadir.ReadConflict(w.cfg.DataDir)
+		if suspected != promoted || stays == promoted {
+			t.Errorf("with the primary %s, the gaps are %+v, and the conflict stays: %t", primary, gaps, stays)
+		}
+	}
+}

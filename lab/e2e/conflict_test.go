@@ -1,0 +1,90 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"ha/internal/coded"
+	"ha/internal/statefile"
+)
+
+// conflict is a cluster in which a replica has stopped at a duplicate key.
+type conflict struct {
+	copies
+	primary, node string
+}
+
+// newConflict gives a replica the given rows without the binary log, and then inserts row 1 on the primary.
+func newConflict(t *testing.T, rows string) conflict {
+	t.Helper()
+	needsTwoReplicas(t)
+	e := newE2E(t, "127.0.119.0")
+	st := e.healthy()
+	c := conflict{copies{e}, st.Primary, replicasOf(st)[0]}
+	c.createEarlyTable(c.primary, c.node)
+	e.writeOnReplica(c.node, "SET sql_log_bin = 0", "INSERT INTO app.early VALUES "+rows)
+	e.exec(c.primary, "INSERT INTO early VALUES (1)")
+	e.issue(coded.CodeNotReplicating, "Duplicate entry", true)
+	return c
+}
+
+// repairRow removes the row at which the replica has stopped. Its agent then restarts the applier.
+func (c conflict) repairRow() {
+	c.Helper()
+	c.writeOnReplica(c.node, "SET sql_log_bin = 0", "DELETE FROM app.early WHERE id = 1")
+}
+
+func (c conflict) rebuildInPlace(code int) string {
+	c.Helper()
+	return c.must(code, "rebuild", "--node", c.node, "--from", c.primary, "--in-place", "--dry-run")
+}
+
+// A duplicate key does not show which side is wrong, and no comparison can run while the applier is stopped.
+func TestOldDataOfAReplicaWithADuplicateKeyAreKept(t *testing.T) {
+	c := newConflict(t, "(1), (2)")
+	c.rebuildInPlace(coded.ExitRefused)
+	c.must(0, "rebuild", "--node", c.node, "--from", c.primary, "--wait", "90s")
+	c.healthy()
+	c.issue(coded.CodeOldData, "their replication had stopped", true)
+	if _, err := os.Stat(filepath.Join(c.NodeDir(c.node), "data.old", "app", "early.ibd")); err != nil {
+		t.Errorf("the only copy of row 2 is gone: %v", err)
+	}
+	c.check()
+}
+
+// Repairing the row at which a replica has stopped does not hide that another one differs. An operator whose disk cannot
+// keep the old data follows the advice of the refusal.
+func TestRepairedReplicaThatStillDiffers(t *testing.T) {
+	c := newConflict(t, "(1), (2)")
+	c.repairRow()
+	c.issue(coded.CodeUnverified, "first difference: app, table early", true)
+	if said := c.rebuildInPlace(coded.ExitRefused); !strings.Contains(said, "ha mysqld stop "+c.node) {
+		t.Errorf("the refusal names no way out: %s", said)
+	}
+
+	c.must(0, "mysqld", "stop", c.node)
+	files, _ := filepath.Glob(filepath.Join(c.NodeDir(c.node), "data", "*"))
+	for _, file := range files {
+		c.e2e.must(os.RemoveAll(file))
+	}
+	c.must(0, "mysqld", "start", c.node)
+	c.healthy()
+	c.check()
+}
+
+// A replica that is equal after the repair needs no rebuild, and may be overwritten again.
+func TestRepairedReplicaIsTrustedAgain(t *testing.T) {
+	c := newConflict(t, "(1)")
+	mark := statefile.Conflict.In(filepath.Join(c.NodeDir(c.node), "data"))
+	if !mark.Marked() {
+		t.Fatalf("%s is missing", mark)
+	}
+	c.repairRow()
+	c.eventually(time.Minute, "the comparison", func() (bool, string) { return !mark.Marked(), mark.String() + " exists" })
+	c.healthy()
+	c.rebuildInPlace(0)
+	c.check()
+}
