@@ -35,6 +35,14 @@ type suspect struct {
 	// Replacing is the member's server_uuid when its rebuild began, or "" if no rebuild has begun. Once the member has
 	// another UUID, the rebuild has succeeded. (Truncating the binary log also changes the UUID, but repairs no rows.)
 	Replacing string `json:"replacing,omitempty"`
+	// Compared is the member's server_uuid when it was found to differ, or when this primary learned of that.
+	Compared string `json:"compared,omitempty"`
+}
+
+// hasOtherData reports whether the member's data may have been replaced without a rebuild, as by emptying its directory.
+func (x suspect) hasOtherData(s *raftfsm.State) bool {
+	m, _ := s.Member(x.Node)
+	return x.Compared != "" && x.Compared != m.ServerUUID
 }
 
 // endPrecaution makes a gap that only awaited a comparison count as a difference.
@@ -50,6 +58,8 @@ func (x *suspect) endPrecaution() {
 // confirm records the difference that a comparison with the primary has found.
 func (x *suspect) confirm(s *raftfsm.State, primary raftfsm.NodeID, difference string) {
 	x.Text = s.Name(x.Node) + " differs from " + s.Name(primary) + "; first difference: " + difference
+	m, _ := s.Member(x.Node)
+	x.Compared = m.ServerUUID
 	x.endPrecaution()
 }
 
@@ -188,7 +198,8 @@ func (w *Watcher) adoptGaps(s *raftfsm.State) (taken bool) {
 				w.tables[g.Node] = tableDiff{lacks: g.Text}
 			}
 			if g.AffectsRows() && !slices.ContainsFunc(l.Suspects, func(x suspect) bool { return x.Node == g.Node }) {
-				l.Suspects = append(slices.Clip(l.Suspects), suspect{Gap: g})
+				m, _ := s.Member(g.Node)
+				l.Suspects = append(slices.Clip(l.Suspects), suspect{Gap: g, Compared: m.ServerUUID})
 			}
 		}
 	})
@@ -351,7 +362,7 @@ func (w *Watcher) compareRowsLoop(ctx context.Context) {
 			s, _ := w.cfg.State()
 			_, rebuilding := s.Rebuild(x.Node)
 			// The start of a rebuild turns a suspicion into this kind too, and that rebuild may have failed.
-			knownToDiffer := x.Kind == raftfsm.GapCompared && x.Replacing == ""
+			knownToDiffer := x.Kind == raftfsm.GapCompared && x.Replacing == "" && !x.hasOtherData(&s)
 			switch {
 			case rebuilding, knownToDiffer:
 			case time.Now().Before(due[x.Node]):

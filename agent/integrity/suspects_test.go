@@ -305,6 +305,26 @@ func TestLateResultDoesNotOutliveARebuild(t *testing.T) {
 	})
 }
 
+func TestMemberThatDifferedIsComparedOnceItHasOtherData(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := raftfsm.State{Cluster: "x", Primary: "b", Members: []raftfsm.Member{{ID: "a", ServerUUID: "old"}, {ID: "b"}}}
+		w := watcherOf(t, "b")
+		w.cfg.Server = idleServer{}
+		w.cfg.State = func() (raftfsm.State, <-chan struct{}) { return s, nil }
+		w.cfg.CompareRows = func(context.Context, raftfsm.Member) (string, error) { return "", nil }
+		w.BeginComparison().Found(&s, "a", "a row")
+		for _, uuid := range []string{"old", "new"} {
+			s.Members[0].ServerUUID = uuid
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			w.compareRowsLoop(ctx)
+			cancel()
+			if differs := len(w.Integrity().Gaps) > 0; differs != (uuid == "old") {
+				t.Errorf("with the %s data, it counts as different: %t", uuid, differs)
+			}
+		}
+	})
+}
+
 type idleServer struct{ Server }
 
 func (idleServer) DumpLoads(context.Context) (int64, error) { return 0, nil }
