@@ -126,6 +126,9 @@ func (c Cluster) MissingAfterStart(id raftfsm.NodeID) string {
 	d := Duties{id: id, serves: true, k: c.State.KPolicy()}
 	if d.k > 0 && raftfsm.Returning(&c.State, c.view(), id) {
 		d.ackers = len(c.State.Members)
+		if raftfsm.Avoided(&c.State, c.view(), id, raftfsm.UseAck) { // it acknowledges only if the others are too few
+			d.ackers = d.k
+		}
 	}
 	return c.Missing(d)
 }

@@ -111,6 +111,10 @@ func TestMissingAfterStart(t *testing.T) {
 		{"the primary is down too", "", func(c *Cluster) { c.detach("b").Replica = nil; delete(c.Reports, "a") }},
 		{"its applier has failed", "", func(c *Cluster) { c.detach("b").Replica = &raftfsm.ReplicaReport{SQLError: "1062"} }},
 		{"it has a filter", "", func(c *Cluster) { c.detach("b").Problems = []raftfsm.Problem{{Code: coded.CodeFilter}} }},
+		{"it differs, and is not needed", "", func(c *Cluster) {
+			c.detach("b")
+			c.State.Gaps = []raftfsm.Gap{{Node: "b", Kind: raftfsm.GapCompared}}
+		}},
 		{"acks=0", "", func(c *Cluster) { c.detach("b"); c.State.Policy.Acks = 0 }},
 	} {
 		c := healthy("a", "b", "c")
