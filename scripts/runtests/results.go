@@ -60,22 +60,43 @@ type event struct {
 	Elapsed              float64
 }
 
-var messageLine = regexp.MustCompile(`^ +\w+\.go:\d+: (.*)`)
+var (
+	messageLine = regexp.MustCompile(`^ +\w+\.go:\d+: (.*)`)
+	// logHeading begins the end of a log, such as "mysqld of n3:", which fixtures print after a failure.
+	logHeading = regexp.MustCompile(`^\w+ of \w+:$`)
+)
+
+// causeShown is how many bytes of its last message are kept for a test that has failed.
+const causeShown = 800
 
 // testEvents is what the events say about a top-level test.
 type testEvents struct {
-	event                 // the last one that began or ended it
-	message               string
+	event                        // the last one that began or ended it
+	message               string // the first line of the last message
+	details               string // its other lines
+	continues             bool   // the last line belongs to that message
 	subtests, subtestsRan bool
+}
+
+func (t *testEvents) addLine(line string) {
+	m := messageLine.FindStringSubmatch(line)
+	switch {
+	case m != nil && !logHeading.MatchString(m[1]):
+		t.message, t.details, t.continues = m[1], "", true
+	case m == nil && t.continues && strings.HasPrefix(line, "        "):
+		if len(t.details) < causeShown {
+			t.details += " | " + strings.TrimSpace(line)
+		}
+	default:
+		t.continues = false
+	}
 }
 
 func (t *testEvents) add(e event) {
 	isSubtest := strings.Contains(e.Test, "/")
 	switch {
 	case e.Action == "output":
-		if m := messageLine.FindStringSubmatch(e.Output); m != nil {
-			t.message = m[1]
-		}
+		t.addLine(e.Output)
 	case !slices.Contains([]string{"run", passed, failed, skipped}, e.Action):
 	case !isSubtest:
 		t.event = e
@@ -122,6 +143,8 @@ func (o *outcome) parse(j job, events []byte, failure error) error {
 			t.Action = skipped
 		case t.Action == passed:
 			t.message = ""
+		case t.Action == failed:
+			t.message += t.details
 		}
 		result := r.result(t.Action, t.message)
 		result.Seconds = t.Elapsed
@@ -210,7 +233,7 @@ func printSummary(out io.Writer, results []result) (failures int) {
 	}
 	for _, r := range results {
 		if r.Verdict == failed {
-			fmt.Fprintf(out, "== FAILED: %s: %.240s\n", r.key(), r.Reason)
+			fmt.Fprintf(out, "== FAILED: %s: %.*s\n", r.key(), causeShown, r.Reason)
 		}
 	}
 	fmt.Fprintf(out, "%d passed, %d failed, %d skipped\n", count[passed], count[failed], count[skipped])
