@@ -188,8 +188,7 @@ func Returning(s *State, v *View, id NodeID) bool {
 	if !n.Live(s) {
 		return false
 	}
-	applierFailed := r.Replica != nil && r.Replica.SQLError != ""
-	if applierFailed || HasProblem(r, coded.CodeKeptDown) {
+	if r.applierFailed() || HasProblem(r, coded.CodeKeptDown) {
 		return false
 	}
 	no := Fitness(s, v, id, UseAck)

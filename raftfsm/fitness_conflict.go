@@ -3,24 +3,35 @@
 
 package raftfsm
 
+import "ha/internal/coded"
+
 // hadConflict reports whether a member has had such an error since its data were last found equal. An agent before
 // release 0.5.0 reports the error only while it lasts.
 func hadConflict(r *Report) bool {
 	return r.Conflict != "" || r.Replica != nil && r.Replica.MayShowDifference()
 }
 
-// ConflictAwaitsComparison reports whether a replica has got past a conflict, and is in doubt until it is compared with the
-// primary. A member that cannot be equal to the primary is not compared, and its other defect decides how it is used.
+// ConflictAwaitsComparison reports whether a replica has got past a conflict, and can be compared with the primary.
 func ConflictAwaitsComparison(s *State, r *Report) bool {
-	if r == nil || r.Conflict == "" || r.Node == s.WithReceiverAsPrimary().Primary {
-		return false
-	}
-	stillStopped := r.Replica != nil && r.Replica.SQLError != ""
-	cannotBeEqual := s.Outdated(r.Node) || PartialCopy(s, r) || delayed(r)
-	return !stillStopped && !cannotBeEqual
+	isReplica := r.Node != s.WithReceiverAsPrimary().Primary
+	return r.Conflict != "" && isReplica && !r.applierFailed() && canBeEqual(s, r)
 }
 
-// describeConflict returns a text that follows the member's name.
-func describeConflict(r *Report) string {
-	return "may not have the primary's data: its replication had stopped (" + r.Conflict + "). It is compared automatically"
+func (r *Report) applierFailed() bool { return r.Replica != nil && r.Replica.SQLError != "" }
+
+// canBeEqual reports whether a comparison with the primary could end the doubt about a replica.
+func canBeEqual(s *State, r *Report) bool {
+	return !s.Outdated(r.Node) && !PartialCopy(s, r) && !delayed(r)
+}
+
+// describeConflict returns an error code and a text that follows the member's name.
+func (d *judge) describeConflict(r *Report) (code, text string) {
+	if r.applierFailed() {
+		return coded.CodeNotFollowing, "does not replicate from the primary, and may have other data (" + r.Conflict + ")"
+	}
+	text = "may not have the primary's data: its replication had stopped (" + r.Conflict + "). "
+	if !canBeEqual(d.s, r) {
+		return coded.CodeUnverified, text + "It cannot be compared, so run: ha rebuild --node " + d.name(r.Node) + " --from best"
+	}
+	return coded.CodeUnverified, text + "It is compared automatically"
 }

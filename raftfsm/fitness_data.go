@@ -137,8 +137,9 @@ func (d *judge) defect(id NodeID, use Use) (worst Refusal, g grade) {
 			found(h, code, text)
 		}
 	}
-	if ConflictAwaitsComparison(d.s, r) {
-		found(suspected[use], coded.CodeUnverified, describeConflict(r))
+	if r != nil && r.Conflict != "" && id != d.s.WithReceiverAsPrimary().Primary {
+		code, text := d.describeConflict(r)
+		found(suspected[use], code, text)
 	}
 	if lost := lostLogins(p, r); lost != "" {
 		found(locksOut[use], coded.CodeLoginPlugin, "would lock clients out: "+lost)

@@ -55,12 +55,12 @@ func TestFitness(t *testing.T) {
 		{"unverified", "b", says(coded.CodeUnverified), "UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED - UNVERIFIED"},
 		{"stopped by a conflict", "b", func(_ *State, _, b *Report) {
 			b.Conflict, b.Replica.SQLRunning, b.Replica.SQLError = "error 1062", false, "1062 duplicate"
-		}, "- NOT-FOLLOWING - NOT-FOLLOWING - - - UNVERIFIED"},
+		}, "- NOT-FOLLOWING NOT-FOLLOWING NOT-FOLLOWING NOT-FOLLOWING - - UNVERIFIED"},
 		{"past a conflict", "b", func(_ *State, _, b *Report) { b.Conflict = "error 1062" }, "- UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED - - UNVERIFIED"},
 		{"delayed, and past a conflict", "b", func(_ *State, _, b *Report) {
 			b.Conflict, b.Problems = "error 1062", []Problem{{Code: coded.CodeDelay}}
 		},
-			"DELAY - DELAY - - - - UNVERIFIED"},
+			"DELAY UNVERIFIED DELAY UNVERIFIED UNVERIFIED - - UNVERIFIED"},
 		{"started unverified", "b", func(s *State, _, b *Report) {
 			s.Members[1].NoPromote, b.Problems = true, []Problem{{Code: coded.CodeUnverified}}
 		}, "UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED - UNVERIFIED"},

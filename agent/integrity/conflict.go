@@ -20,9 +20,9 @@ func (svc *service) fillConflict(r *raftfsm.Report) {
 }
 
 // compareAfterConflict has the replicas compared with this primary if it was promoted before its own comparison.
+// The doubt is about the primary, so a replica that differs counts as the one that may be right.
 func (w *Watcher) compareAfterConflict(s *raftfsm.State) {
-	leads := s.Primary == w.cfg.Self && s.Phase == raftfsm.PhaseSettled
-	if !leads || !s.At(raftfsm.LevelPrecautions) {
+	if s.Primary != w.cfg.Self || s.Phase != raftfsm.PhaseSettled {
 		return
 	}
 	conflict, found := datadir.ReadConflict(w.cfg.DataDir)
@@ -30,7 +30,7 @@ func (w *Watcher) compareAfterConflict(s *raftfsm.State) {
 		return
 	}
 	why := s.Name(w.cfg.Self) + " was promoted after its replication had stopped (" + conflict.Text + ")"
-	w.addSuspects(s, w.newSuspects(s, raftfsm.GapSuspected, why))
+	w.addSuspects(s, w.newSuspects(s, raftfsm.GapAhead, why))
 	err := writeLedger(w.cfg.File, w.findings())
 	if err == nil {
 		err = datadir.ForgetConflict(w.cfg.DataDir, conflict)

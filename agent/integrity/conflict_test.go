@@ -15,11 +15,11 @@ func TestPromotionPassesAConflictToTheReplicas(t *testing.T) {
 		if err := datadir.NoteConflict(w.cfg.DataDir, 1062, time.Now()); err != nil {
 			t.Fatal(err)
 		}
-		s := &raftfsm.State{Primary: primary, Phase: raftfsm.PhaseSettled, Level: raftfsm.LevelPrecautions, Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}}}
+		s := &raftfsm.State{Primary: primary, Phase: raftfsm.PhaseSettled, Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}}}
 		w.compareAfterConflict(s)
 
 		gaps := New(w.cfg).Integrity().Gaps // as after a restart of the agent
-		suspected := len(gaps) == 1 && gaps[0].Node == "b" && gaps[0].Kind == raftfsm.GapSuspected
+		suspected := len(gaps) == 1 && gaps[0].Node == "b" && gaps[0].IsPrecaution()
 		_, stays := datadir.ReadConflict(w.cfg.DataDir)
 		if suspected != promoted || stays == promoted {
 			t.Errorf("with the primary %s, the gaps are %+v, and the conflict stays: %t", primary, gaps, stays)

@@ -98,7 +98,8 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 	state := svc.Cluster.CachedState()
 	s := state.WithReceiverAsPrimary()
 	r := svc.LastReport()
-	mark, doubted := datadir.ReadUnverified(dir)
+	mark, marked := datadir.ReadUnverified(dir)
+	doubted := marked || svc.conflictAwaitsComparison()
 	p, ok := s.Member(s.Primary)
 	replicates := r.Mysqld == raftfsm.MysqldRunning && r.Replica != nil && r.Replica.IORunning && r.Replica.SQLRunning
 	switch {

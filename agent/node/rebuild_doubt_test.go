@@ -70,7 +70,7 @@ func TestOldDataThatDifferOutliveTheNextRebuild(t *testing.T) {
 // Replication errors, repairs and restarts of the agent follow each other at random. A rebuild then keeps the old data
 // if any of the errors can have come from differing data.
 func TestOldDataOutliveAReplicationError(t *testing.T) {
-	showsDifference := map[int]bool{1062: true, 1032: true, 1138: true, 1054: true, 1205: false, 1114: false, 1927: false, 0: false}
+	showsDifference := map[int]bool{1062: true, 1032: true, 1138: true, 1054: true, 1205: false, 1114: false, 1927: false, 1: false, 1950: false, 0: false}
 	numbers := slices.Sorted(maps.Keys(showsDifference))
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -67,7 +67,9 @@ func (b *statusBuilder) problemIssues(m raftfsm.Member, r *raftfsm.Report) {
 
 // defectIssue reports a defect in a member's data that the coordinator has found and the member's agent has not.
 func (b *statusBuilder) defectIssue(m raftfsm.Member, r *raftfsm.Report) {
-	if no := raftfsm.Defect(&b.State, b.View, m.ID); no.Code != "" && !raftfsm.HasProblem(r, no.Code) {
+	no := raftfsm.Defect(&b.State, b.View, m.ID)
+	reported := raftfsm.HasProblem(r, no.Code) || no.Code == coded.CodeNotFollowing // a stopped applier has its own issue
+	if no.Code != "" && !reported {
 		b.issue(api.Warning, no.Code, m.Name, "", "%s", no.Text)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/commands/sandbox"
 	"ha/internal/coded"
 	"ha/internal/statefile"
 )
@@ -87,4 +88,19 @@ func TestRepairedReplicaIsTrustedAgain(t *testing.T) {
 	c.healthy()
 	c.rebuildInPlace(0)
 	c.check()
+}
+
+// The error has just gone, and no comparison has run yet. The failover still knows which replica is in doubt.
+func TestRepairedReplicaIsNotPromoted(t *testing.T) {
+	c := newConflict(t, "(1), (2)")
+	c.repairRow()
+	c.eventually(time.Minute, "the applier", func() (bool, string) {
+		got := c.value(c.node, "SELECT COUNT(*) FROM early")
+		return got == "2", got
+	})
+	at := time.Now()
+	c.kill(c.primary, sandbox.KillMysqld)
+	if first := c.takenOver(c.primary, at, 20*time.Second); first.Server == c.node {
+		t.Errorf("%s was promoted, although another replica has had no conflict", c.node)
+	}
 }

@@ -130,6 +130,12 @@ func (e ReplicaError) Interrupted() bool {
 	return e.Number == 1053 || e.Number == 1317 || e.Number == 1927 || e.Number == 1964
 }
 
+// UnrelatedToRows reports whether an applier error is known not to come from rows or tables: the applier was interrupted,
+// now or in an earlier attempt, or MariaDB has refused a GTID that was out of order.
+func (e ReplicaError) UnrelatedToRows() bool {
+	return e.Interrupted() || e.Class() == ApplierInterrupted || e.Number == 1950
+}
+
 // SourceRefused reports whether the source has answered, but cannot send its binary log.
 func (e ReplicaError) SourceRefused() bool { return e.Number == 1236 || e.Number == 13114 }
 

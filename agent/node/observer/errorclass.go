@@ -38,7 +38,7 @@ func (o *Observer) noticeConflict(st *mysqlctl.Status) {
 	}
 	e := st.Replica.SQLError
 	report := raftfsm.ReplicaReport{SQLClass: applierErrorClass(e), Damaged: e.Damaged()}
-	if report.MayShowDifference() && !e.Interrupted() {
+	if report.MayShowDifference() && !e.UnrelatedToRows() {
 		o.cfg.OnConflict(e.Number)
 	}
 }
