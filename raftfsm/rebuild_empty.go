@@ -16,7 +16,10 @@ func logsAreComplete(p *Report) bool {
 }
 
 // replayable reports whether an empty member can get all data by replicating from the primary's first binary log.
-func (d *judge) replayable(p *Report) bool { return d.s.Break == nil && logsAreComplete(p) }
+func (d *judge) replayable(p *Report) bool {
+	hadUnloggedChange := d.s.Break != nil || d.s.UnloggedAt != 0
+	return !hadUnloggedChange && logsAreComplete(p)
+}
 
 // mustNotReplay reports whether a member is empty and would not get all data by replicating. Such a member is
 // cloned later instead. Before the cluster's first commit it is not known whether the primary's binary logs hold
@@ -80,14 +83,15 @@ func (d rebuildPlanner) isEmpty(p, n *NodeView, m Member) bool {
 }
 
 // provision clones the data onto an empty member. It returns true if the caller must send the member no other
-// orders. It returns false if the member should replay the binary logs instead: the logs hold all data, and the
-// data are small and the options have no bearing on the logs, or there is no donor.
+// orders. It returns false if the member should replay the binary logs instead: the logs are not known to lack
+// anything, and either the cluster is new or there is no donor.
 func (d rebuildPlanner) provision(p, n *NodeView, m Member) bool {
 	mustClone := !d.replayable(p.Report)
 	if !d.isEmpty(p, n, m) {
 		return false
 	}
-	prefersClone := p.Report.DataSize >= minCloneSize || p.Report.TableOptions
+	// Any table may have rows that were written with sql_log_bin=0, and that nothing has noticed.
+	prefersClone := p.Report.HasTables || p.Report.DataSize >= minCloneSize || p.Report.TableOptions
 	if !mustClone && (!prefersClone || m.RebuildsFailed >= maxRebuildAttempts) {
 		return false
 	}

@@ -244,3 +244,19 @@ func TestEmptyMemberIsCopiedIfOptionsShapeTables(t *testing.T) {
 		}
 	}
 }
+
+// Replaying the logs would miss the rows that were written without them, whether or not anyone has noticed those.
+func TestEmptyMemberIsCopiedIfRowsMayBeInNoLog(t *testing.T) {
+	for name, change := range map[string]func(*State, *Report){
+		"the primary has a table":   func(_ *State, p *Report) { p.HasTables = true },
+		"a difference was repaired": func(s *State, _ *Report) { s.UnloggedAt = 1 },
+	} {
+		s, v := replicated(t)
+		v.Nodes[0].Report.DataSize = 70 << 20
+		change(&s, v.Nodes[0].Report)
+		m, _ := s.Member("c")
+		if !newDecider(&s, &v).rebuilds.provision(&v.Nodes[0], &v.Nodes[2], m) {
+			t.Errorf("%s, and yet the empty member replays the logs", name)
+		}
+	}
+}

@@ -113,6 +113,8 @@ type Report struct {
 	TableOptions bool `json:"table_options,omitempty"`
 	// Blank is true if the server had no user schemas when the agent started or adopted mysqld.
 	Blank bool `json:"blank,omitempty"`
+	// HasTables is true if the server has had a table of a user. It is false before release 0.5.0.
+	HasTables bool `json:"has_tables,omitempty"`
 	// DiskReserve is how many bytes of DiskFree a rebuild must leave unused.
 	DiskReserve int64 `json:"disk_reserve,omitempty"`
 	// DataSize is the size of the MySQL data, and DiskFree the free space on their file system, in bytes. Since 0

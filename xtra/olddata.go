@@ -293,6 +293,15 @@ func (p Place) removeGone() error {
 	return os.RemoveAll(p.gone())
 }
 
+// HasUserTables reports whether a schema other than ha's has a file besides that of its options.
+func HasUserTables(dir string) bool {
+	schemas, _ := Schemas(dir)
+	return slices.ContainsFunc(schemas, func(schema string) bool {
+		files, _ := os.ReadDir(filepath.Join(dir, schema))
+		return schema != ownschema.Name && slices.ContainsFunc(files, func(f os.DirEntry) bool { return f.Name() != "db.opt" })
+	})
+}
+
 // Schemas returns the user schemas in a data directory. It skips an operator's directories.
 func Schemas(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)

@@ -15,7 +15,7 @@ import (
 // conflict is a cluster in which a replica has stopped at a duplicate key.
 type conflict struct {
 	copies
-	primary, node string
+	primary, node, other string
 }
 
 // newConflict gives a replica the given rows without the binary log, and then inserts row 1 on the primary.
@@ -24,7 +24,7 @@ func newConflict(t *testing.T, rows string) conflict {
 	needsTwoReplicas(t)
 	e := newE2E(t, "127.0.119.0")
 	st := e.healthy()
-	c := conflict{copies{e}, st.Primary, replicasOf(st)[0]}
+	c := conflict{copies{e}, st.Primary, replicasOf(st)[0], replicasOf(st)[1]}
 	c.createEarlyTable(c.primary, c.node)
 	e.writeOnReplica(c.node, "SET sql_log_bin = 0", "INSERT INTO app.early VALUES "+rows)
 	e.exec(c.primary, "INSERT INTO early VALUES (1)")
@@ -57,7 +57,7 @@ func TestOldDataOfAReplicaWithADuplicateKeyAreKept(t *testing.T) {
 }
 
 // Repairing the row at which a replica has stopped does not hide that another one differs. An operator whose disk cannot
-// keep the old data follows the advice of the refusal.
+// keep the old data follows the advice of the refusal, and the node then also gets the rows that are in no binary log.
 func TestRepairedReplicaThatStillDiffers(t *testing.T) {
 	c := newConflict(t, "(1), (2)")
 	c.repairRow()
@@ -66,6 +66,9 @@ func TestRepairedReplicaThatStillDiffers(t *testing.T) {
 		t.Errorf("the refusal names no way out: %s", said)
 	}
 
+	const unlogged = "INSERT INTO app.early VALUES (3)"
+	c.inSession(c.primary, "SET sql_log_bin = 0", unlogged)
+	c.writeOnReplica(c.other, "SET sql_log_bin = 0", unlogged)
 	c.must(0, "mysqld", "stop", c.node)
 	files, _ := filepath.Glob(filepath.Join(c.NodeDir(c.node), "data", "*"))
 	for _, file := range files {
@@ -73,6 +76,9 @@ func TestRepairedReplicaThatStillDiffers(t *testing.T) {
 	}
 	c.must(0, "mysqld", "start", c.node)
 	c.healthy()
+	if rows := c.value(c.node, "SELECT GROUP_CONCAT(id ORDER BY id) FROM early"); rows != "1,3" {
+		t.Errorf("%s has the rows %s, want 1,3", c.node, rows)
+	}
 	c.check()
 }
 

@@ -40,6 +40,7 @@ type diskSpace struct {
 	sizeTook        time.Duration
 	sizeFree        int64  // free space when the data were last measured
 	blank           bool   // no check so far has found a schema
+	hasTables       bool   // some check has found a table of a user
 	whyKept         string // why the data that a rebuild replaced are still kept
 	noCopy          string // why this node cannot be rebuilt, or ""
 	dir             string // the data directory, once mysqld was found or started
@@ -67,6 +68,10 @@ func (r *diskSpace) fill(rep *raftfsm.Report) {
 		schemas, err := xtra.Schemas(r.dir)
 		r.blank = err == nil && len(schemas) == 0
 	}
+	if !r.hasTables && r.dir != "" {
+		r.hasTables = xtra.HasUserTables(r.dir)
+	}
+	rep.HasTables = r.hasTables
 	rep.NoCopy = r.noCopy
 	rep.Blank = r.blank
 	rep.DataSize = r.data

@@ -2,7 +2,9 @@ package rebuild
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -66,5 +68,19 @@ func TestFreeSpaceOfFullDisk(t *testing.T) {
 	r := diskSpace{free: 10 << 30}
 	if r.recordFree(10<<30 - 1); r.free != 10<<30 {
 		t.Error("a byte is reported")
+	}
+}
+
+func TestOnlyTablesOfUsersCount(t *testing.T) {
+	r := diskSpace{dir: t.TempDir()}
+	for _, file := range []string{"mysql/user.frm", "ha/whole.ibd", "app/db.opt", "app/t.ibd"} {
+		path := filepath.Join(r.dir, file)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		var rep raftfsm.Report
+		if r.fill(&rep); rep.HasTables != (file == "app/t.ibd") {
+			t.Errorf("after %s, it has tables: %t", file, rep.HasTables)
+		}
 	}
 }
