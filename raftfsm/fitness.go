@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -302,8 +303,8 @@ func (d *judge) fitToOverwrite(m Member) Refusal {
 		return m.wouldLoseRows(coded.CodeUnverified, "has data that are not proven to match the primary's")
 	case d.hasUnloggedTables() && !d.s.Outdated(m.ID):
 		return m.wouldLoseRows(coded.CodeUnlogged, "may have the only copy of tables that were never replicated (ha status lists them)")
-	case hadConflict(r) && !d.s.Outdated(m.ID):
-		return m.wouldLoseRows(coded.CodeUnverified, "has had a replication error, and may have rows that the primary lacks")
+	case isSuspect(r) && !d.s.Outdated(m.ID):
+		return m.wouldLoseRows(coded.CodeUnverified, "may have rows that the primary lacks ("+cmp.Or(r.Suspicion, "its replication has stopped")+")")
 	case d.mayHaveOwnWrites(m.ID):
 		return m.wouldLoseRows(coded.CodeUnverified, "may have rows that the primary lacks")
 	}

@@ -137,8 +137,8 @@ func (d *judge) defect(id NodeID, use Use) (worst Refusal, g grade) {
 			found(h, code, text)
 		}
 	}
-	if r != nil && r.Conflict != "" && id != d.s.WithReceiverAsPrimary().Primary {
-		code, text := d.describeConflict(r)
+	if r != nil && r.Suspicion != "" && id != d.s.WithReceiverAsPrimary().Primary {
+		code, text := d.describeSuspicion(r)
 		found(suspected[use], code, text)
 	}
 	if lost := lostLogins(p, r); lost != "" {

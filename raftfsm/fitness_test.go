@@ -54,11 +54,11 @@ func TestFitness(t *testing.T) {
 		{"delayed", "b", says(coded.CodeDelay), "DELAY - DELAY - - - - -"},
 		{"unverified", "b", says(coded.CodeUnverified), "UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED - UNVERIFIED"},
 		{"stopped by a conflict", "b", func(_ *State, _, b *Report) {
-			b.Conflict, b.Replica.SQLRunning, b.Replica.SQLError = "error 1062", false, "1062 duplicate"
+			b.Suspicion, b.Replica.SQLRunning, b.Replica.SQLError = "error 1062", false, "1062 duplicate"
 		}, "- NOT-FOLLOWING NOT-FOLLOWING NOT-FOLLOWING NOT-FOLLOWING - - UNVERIFIED"},
-		{"past a conflict", "b", func(_ *State, _, b *Report) { b.Conflict = "error 1062" }, "- UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED - - UNVERIFIED"},
+		{"past a conflict", "b", func(_ *State, _, b *Report) { b.Suspicion = "error 1062" }, "- UNVERIFIED UNVERIFIED UNVERIFIED UNVERIFIED - - UNVERIFIED"},
 		{"delayed, and past a conflict", "b", func(_ *State, _, b *Report) {
-			b.Conflict, b.Problems = "error 1062", []Problem{{Code: coded.CodeDelay}}
+			b.Suspicion, b.Problems = "error 1062", []Problem{{Code: coded.CodeDelay}}
 		},
 			"DELAY UNVERIFIED DELAY UNVERIFIED UNVERIFIED - - UNVERIFIED"},
 		{"started unverified", "b", func(s *State, _, b *Report) {

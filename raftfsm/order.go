@@ -148,7 +148,7 @@ type Order struct {
 	Copying
 	KeepOld bool `json:"keep_old,omitempty"`
 	// Unlogged tells OpRebuild that the node's old data may hold tables that exist on no other node, although the
-	// GTID sets are equal.
+	// GTID sets are equal. It tells OpFollow that the node is empty, and that the binary logs may lack rows.
 	Unlogged bool `json:"unlogged,omitempty"`
 }
 

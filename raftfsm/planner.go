@@ -54,6 +54,7 @@ func (d *planner) sendOrder(o Order, again bool) *OrderView {
 	n := d.v.Node(o.To)
 	if o.Op == OpFollow && o.UUID == "" && n.Report != nil && n.Report.Mysqld == MysqldRunning {
 		o.UUID = n.Report.ServerUUID // the order was decided for these data, and an empty server may not simply replay the logs
+		o.Unlogged = n.Report.noData() && d.primaryHasTables()
 	}
 	since := d.s.AuthIndex
 	if d.s.Phase != PhaseSettled {

@@ -249,7 +249,7 @@ func (d rebuildPlanner) run(lease Rebuild, n *NodeView, m Member) {
 		case rb.Done:
 			d.endRebuild(lease.Recipient, "")
 		case rb.Phase == CopyReady: // replacing the data needs a separate order, so that a canceled rebuild replaces nothing
-			keepOld := d.s.Policy.RebuildKeepOld || d.mayHaveRightRows(m.ID)
+			keepOld := d.s.Policy.RebuildKeepOld || d.mayHaveRightRows(m.ID) && !n.Report.noData()
 			d.ensure(Order{To: m.ID, Op: OpSwap, Lease: lease.Index, KeepOld: keepOld})
 			d.endIfOrderFailed(lease, n, OpSwap)
 		case rb.Phase == CopyRunning && lost != "":

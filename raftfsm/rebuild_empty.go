@@ -16,9 +16,13 @@ func logsAreComplete(p *Report) bool {
 }
 
 // replayable reports whether an empty member can get all data by replicating from the primary's first binary log.
-func (d *judge) replayable(p *Report) bool {
-	hadUnloggedChange := d.s.Break != nil || d.s.UnloggedAt != 0
-	return !hadUnloggedChange && logsAreComplete(p)
+func (d *judge) replayable(p *Report) bool { return d.s.Break == nil && logsAreComplete(p) }
+
+// primaryHasTables reports whether the primary may have rows that were written with sql_log_bin=0, and that nothing has
+// noticed. An empty member then gets a copy if possible, and is otherwise compared once it has replayed the logs.
+func (d *facts) primaryHasTables() bool {
+	p := d.v.Node(d.s.Primary).Report
+	return p != nil && p.HasTables
 }
 
 // mustNotReplay reports whether a member is empty and would not get all data by replicating. Such a member is
@@ -84,14 +88,15 @@ func (d rebuildPlanner) isEmpty(p, n *NodeView, m Member) bool {
 
 // provision clones the data onto an empty member. It returns true if the caller must send the member no other
 // orders. It returns false if the member should replay the binary logs instead: the logs are not known to lack
-// anything, and either the cluster is new or there is no donor.
+// anything, and the cluster is new, commits wait for the member, or there is no donor.
 func (d rebuildPlanner) provision(p, n *NodeView, m Member) bool {
 	mustClone := !d.replayable(p.Report)
 	if !d.isEmpty(p, n, m) {
 		return false
 	}
-	// Any table may have rows that were written with sql_log_bin=0, and that nothing has noticed.
-	prefersClone := p.Report.HasTables || p.Report.DataSize >= minCloneSize || p.Report.TableOptions
+	// A commit that waits for this member's acknowledgement can block the copy.
+	commitsWait := d.s.Policy.Availability == Strict && len(d.acknowledging()) < d.s.K
+	prefersClone := d.primaryHasTables() && !commitsWait || p.Report.DataSize >= minCloneSize || p.Report.TableOptions
 	if !mustClone && (!prefersClone || m.RebuildsFailed >= maxRebuildAttempts) {
 		return false
 	}

@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -245,18 +246,49 @@ func TestEmptyMemberIsCopiedIfOptionsShapeTables(t *testing.T) {
 	}
 }
 
-// Replaying the logs would miss the rows that were written without them, whether or not anyone has noticed those.
-func TestEmptyMemberIsCopiedIfRowsMayBeInNoLog(t *testing.T) {
-	for name, change := range map[string]func(*State, *Report){
-		"the primary has a table":   func(_ *State, p *Report) { p.HasTables = true },
-		"a difference was repaired": func(s *State, _ *Report) { s.UnloggedAt = 1 },
-	} {
+// The logs lack the rows that were written without them, whether or not anyone has noticed those. In any phase and under
+// any policy, an empty member of a cluster with tables is therefore copied, or told that it has to be compared.
+func TestEmptyMemberIsCopiedOrCompared(t *testing.T) {
+	seen := map[string]int{}
+	for seed := range uint64(200) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		maybe := func() bool { return random.IntN(3) == 0 }
 		s, v := replicated(t)
-		v.Nodes[0].Report.DataSize = 70 << 20
-		change(&s, v.Nodes[0].Report)
-		m, _ := s.Member("c")
-		if !newDecider(&s, &v).rebuilds.provision(&v.Nodes[0], &v.Nodes[2], m) {
-			t.Errorf("%s, and yet the empty member replays the logs", name)
+		primary, empty := v.Nodes[0].Report, v.Nodes[2].Report
+		primary.DataSize = 70 << 20
+		primary.HasTables = true
+		if maybe() {
+			s.Policy.Availability = Strict
+			primary.Attached = nil
 		}
+		if maybe() {
+			empty.Engines = []EngineReport{{Engine: EngineClone, Unavailable: "its plugin is off"}}
+		}
+		if maybe() {
+			s.updateMember("c", func(m *Member) { m.RebuildsFailed = maxRebuildAttempts })
+		}
+		d := newDecider(&s, &v)
+		m, _ := s.Member("c")
+		switch {
+		case maybe():
+			s.Phase = PhasePromote
+			s.Epoch++
+			d.replication.repointAll()
+		case !d.rebuilds.provision(&v.Nodes[0], &v.Nodes[2], m):
+			d.replication.follow(&v.Nodes[0], &v.Nodes[2], m, false)
+		}
+		seen["copy"] += len(d.out.Commit)
+		for _, o := range d.out.Do {
+			if o.To != "c" || o.Op != OpFollow {
+				continue
+			}
+			seen["replay in phase "+string(s.Phase)]++
+			if !o.Unlogged {
+				t.Errorf("seed %d: the empty member replays the logs, and is not compared", seed)
+			}
+		}
+	}
+	if len(seen) != 3 || seen["copy"] == 0 {
+		t.Errorf("some ways to get data were not taken: %v", seen)
 	}
 }

@@ -144,8 +144,8 @@ type Report struct {
 
 	// Integrity reports changes that bypassed the binary log. It is nil if the agent does not watch for them.
 	Integrity *Integrity `json:"integrity,omitempty"`
-	// Conflict is the first applier error since the data were last found equal, among those that differing data can cause.
-	Conflict string `json:"conflict,omitempty"`
+	// Suspicion says why the data may differ from the primary's, until a comparison finds them equal.
+	Suspicion string `json:"suspicion,omitempty"`
 
 	// UnreachableLogs says, for each witness whose log this host keeps failing to connect to, what the error is.
 	UnreachableLogs map[NodeID]string `json:"unreachable_logs,omitempty"`

@@ -39,7 +39,7 @@ func (w *Watcher) poll(ctx context.Context, exact bool) {
 	s, _ := w.cfg.State()
 	w.compareAfterDamage(&s)
 	w.compareAfterCrash(&s, &r)
-	w.compareAfterConflict(&s)
+	w.passSuspicionOn(&s)
 	err := w.advance(ctx, &s, &r, exact)
 	if err != nil {
 		w.cfg.Log.Debug("cannot read the server's GTID sets and binary log names", "err", err)

@@ -28,6 +28,7 @@ type service struct {
 	comparedReaders map[raftfsm.NodeID]bool // see compareReaders
 	// differedFrom is the primary of this node's last comparison, if that has found a difference.
 	differedFrom atomic.Pointer[raftfsm.NodeID]
+	leftOpen     atomic.Pointer[openResult]
 }
 
 // NewService returns the component that watches this node's data, or nil for a witness. admin is nil in tests that
@@ -90,7 +91,7 @@ func (svc *service) Routes(mux *http.ServeMux) {
 
 // FillReport adds the watcher's findings. While members differ, it rules out a rebuild from the binary logs.
 func (svc *service) FillReport(r *raftfsm.Report) {
-	svc.fillConflict(r)
+	svc.fillSuspicion(r)
 	if svc.watcher == nil {
 		return
 	}

@@ -31,13 +31,13 @@ const (
 // comparison runs after a rebuild, to confirm that the node's old data can be deleted.
 const backgroundShare = 0.2
 
-// verifyLoop asks the primary for a data comparison whenever this node's data are marked as unverified, or its applier has
-// got past a conflict. It also asks after a rebuild, because the old data are deleted only once the new data are verified.
+// verifyLoop asks the primary for a data comparison whenever this node's data are marked as unverified, or are
+// suspected. It also asks after a rebuild, because the old data are deleted only once the new data are verified.
 func (svc *service) verifyLoop(ctx context.Context) {
 	pause := verifyEvery
 	for was := host.Unverified(svc.Config); awaitRetry(ctx, pause, svc.comparer.sums.Load, svc.question) == nil; {
 		pause = verifyEvery
-		if host.Unverified(svc.Config) || svc.conflictAwaitsComparison() || rebuild.AwaitsComparison(svc.Config.MySQL.DataDir) {
+		if host.Unverified(svc.Config) || svc.suspectAwaitsComparison() || rebuild.AwaitsComparison(svc.Config.MySQL.DataDir) {
 			pause = svc.verifyOwn(ctx)
 		}
 		if now := host.Unverified(svc.Config); was && !now {
@@ -99,7 +99,7 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 	s := state.WithReceiverAsPrimary()
 	r := svc.LastReport()
 	mark, marked := datadir.ReadUnverified(dir)
-	doubted := marked || svc.conflictAwaitsComparison()
+	doubted := marked || svc.suspectAwaitsComparison()
 	p, ok := s.Member(s.Primary)
 	replicates := r.Mysqld == raftfsm.MysqldRunning && r.Replica != nil && r.Replica.IORunning && r.Replica.SQLRunning
 	switch {
@@ -128,8 +128,8 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again time.Duration) {
 	dir := svc.Config.MySQL.DataDir
 	mark, marked := datadir.ReadUnverified(dir)
-	conflict, hadConflict := datadir.ReadConflict(dir)
-	doubted := marked || hadConflict
+	suspicion, suspected := datadir.ReadSuspicion(dir)
+	doubted := marked || suspected
 	ask := api.AskVerify{Nodes: []string{string(svc.ID)}}
 	if !doubted {
 		ask.Share = backgroundShare
@@ -161,7 +161,7 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 	default:
 		svc.Log.Info("this node's data matches the primary's", "rows", result.Rows, "took", time.Since(began).Round(time.Millisecond))
 		svc.differedFrom.Store(nil)
-		err = errors.Join(datadir.ForgetConflict(dir, conflict), datadir.Trust(dir, mark))
+		err = errors.Join(datadir.ForgetSuspicion(dir, suspicion), datadir.Trust(dir, mark))
 		if rebuild.AwaitsComparison(dir) {
 			err = errors.Join(err, xtra.Place{DataDir: dir}.SetCompared())
 		}
@@ -203,6 +203,8 @@ func (svc *service) noteOpen(doubted bool, why string) error {
 		return nil
 	}
 	svc.Log.Warn("cannot verify this node's data against the primary", "why", why)
+	suspicion, _ := datadir.ReadSuspicion(svc.Config.MySQL.DataDir)
+	svc.leftOpen.Store(&openResult{suspicion, why})
 	return datadir.NoteOpen(svc.Config.MySQL.DataDir, why)
 }
 

@@ -376,6 +376,11 @@ func (e *executor) follow(ctx context.Context, o raftfsm.Order) error {
 	if err := e.checkSameData(ctx, o); err != nil {
 		return err
 	}
+	if o.Unlogged {
+		if err := e.rebuild.NoteReplay(); err != nil {
+			return err
+		}
+	}
 	if e.obs.MayBePrimary() {
 		if err := e.depose(ctx); err != nil {
 			return err

@@ -122,8 +122,8 @@ func TestMaintenanceHidesNoDifference(t *testing.T) {
 	}
 }
 
-func TestReplicaThatHadAConflictIsNotOK(t *testing.T) {
-	st := statusOf(func(in *Input) { in.Reports["a3"].Report.Conflict = "error 1062" })
+func TestSuspectedReplicaIsNotOK(t *testing.T) {
+	st := statusOf(func(in *Input) { in.Reports["a3"].Report.Suspicion = "error 1062" })
 	reported := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeUnverified })
 	if st.Health != api.HealthDegraded || !reported {
 		t.Errorf("the health is %s, with the issues %+v", st.Health, st.Issues)

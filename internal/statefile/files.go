@@ -183,8 +183,8 @@ var (
 	Unverified = declare(File{Name: "ha.unverified", Place: Server, Durable: true, Mode: 0o644,
 		Holds:     "why the data must be compared with the primary's, as JSON of format 2; format 1 is a sentence",
 		IfDamaged: stillMarked})
-	Conflict = declare(File{Name: "ha.conflict", Place: Server, Durable: true, Mode: 0o644,
-		Holds:     "a replication error that may have come from differing data; it stays until they are found equal",
+	Suspect = declare(File{Name: "ha.suspect", Place: Server, Durable: true, Mode: 0o644,
+		Holds:     "why the data are to be compared, such as a replication error; it stays until they are found equal",
 		IfDamaged: stillMarked})
 	Crashed = declare(File{Name: "ha.crashed", Place: Server, Durable: true, Mode: 0o644,
 		Holds:     "marks that a crash or the applier is the reason for that",

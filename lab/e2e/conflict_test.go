@@ -3,6 +3,7 @@ package e2e
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ type conflict struct {
 func newConflict(t *testing.T, rows string) conflict {
 	t.Helper()
 	needsTwoReplicas(t)
-	e := newE2E(t, "127.0.119.0")
+	e := newE2E(t, "127.0.161.0")
 	st := e.healthy()
 	c := conflict{copies{e}, st.Primary, replicasOf(st)[0], replicasOf(st)[1]}
 	c.createEarlyTable(c.primary, c.node)
@@ -43,13 +44,23 @@ func (c conflict) rebuildInPlace(code int) string {
 	return c.must(code, "rebuild", "--node", c.node, "--from", c.primary, "--in-place", "--dry-run")
 }
 
+// stopAndEmpty gives up a replica's data, as the refusal of an in-place rebuild advises.
+func (c copies) stopAndEmpty(node string) {
+	c.Helper()
+	c.must(0, "mysqld", "stop", node)
+	files, _ := filepath.Glob(filepath.Join(c.NodeDir(node), "data", "*"))
+	for _, file := range files {
+		c.e2e.must(os.RemoveAll(file))
+	}
+}
+
 // A duplicate key does not show which side is wrong, and no comparison can run while the applier is stopped.
 func TestOldDataOfAReplicaWithADuplicateKeyAreKept(t *testing.T) {
 	c := newConflict(t, "(1), (2)")
 	c.rebuildInPlace(coded.ExitRefused)
 	c.must(0, "rebuild", "--node", c.node, "--from", c.primary, "--wait", "90s")
 	c.healthy()
-	c.issue(coded.CodeOldData, "their replication had stopped", true)
+	c.issue(coded.CodeOldData, "its replication had stopped", true)
 	if _, err := os.Stat(filepath.Join(c.NodeDir(c.node), "data.old", "app", "early.ibd")); err != nil {
 		t.Errorf("the only copy of row 2 is gone: %v", err)
 	}
@@ -69,13 +80,10 @@ func TestRepairedReplicaThatStillDiffers(t *testing.T) {
 	const unlogged = "INSERT INTO app.early VALUES (3)"
 	c.inSession(c.primary, "SET sql_log_bin = 0", unlogged)
 	c.writeOnReplica(c.other, "SET sql_log_bin = 0", unlogged)
-	c.must(0, "mysqld", "stop", c.node)
-	files, _ := filepath.Glob(filepath.Join(c.NodeDir(c.node), "data", "*"))
-	for _, file := range files {
-		c.e2e.must(os.RemoveAll(file))
-	}
+	c.stopAndEmpty(c.node)
 	c.must(0, "mysqld", "start", c.node)
 	c.healthy()
+	c.issue(coded.CodeOldData, "", false)
 	if rows := c.value(c.node, "SELECT GROUP_CONCAT(id ORDER BY id) FROM early"); rows != "1,3" {
 		t.Errorf("%s has the rows %s, want 1,3", c.node, rows)
 	}
@@ -85,7 +93,7 @@ func TestRepairedReplicaThatStillDiffers(t *testing.T) {
 // A replica that is equal after the repair needs no rebuild, and may be overwritten again.
 func TestRepairedReplicaIsTrustedAgain(t *testing.T) {
 	c := newConflict(t, "(1)")
-	mark := statefile.Conflict.In(filepath.Join(c.NodeDir(c.node), "data"))
+	mark := statefile.Suspect.In(filepath.Join(c.NodeDir(c.node), "data"))
 	if !mark.Marked() {
 		t.Fatalf("%s is missing", mark)
 	}
@@ -109,4 +117,28 @@ func TestRepairedReplicaIsNotPromoted(t *testing.T) {
 	if first := c.takenOver(c.primary, at, 20*time.Second); first.Server == c.node {
 		t.Errorf("%s was promoted, although another replica has had no conflict", c.node)
 	}
+}
+
+// Commits wait for the emptied replica, so it replays the binary logs. The row that is not in them is then found missing.
+func TestReplicaThatHasReplayedIsCompared(t *testing.T) {
+	needsTwoReplicas(t)
+	e := newE2E(t, "127.0.161.0")
+	c := copies{e}
+	st := e.healthy()
+	node, other := replicasOf(st)[0], replicasOf(st)[1]
+	c.createEarlyTable(st.Primary, node)
+	const unlogged = "INSERT INTO app.early VALUES (1)"
+	e.inSession(st.Primary, "SET sql_log_bin = 0", unlogged)
+	e.writeOnReplica(node, "SET sql_log_bin = 0", unlogged)
+	c.must(0, "config", "set", "availability=strict")
+	c.stopAndEmpty(node)
+	e.eventually(time.Minute, node+" leaves the ack set", func() (bool, string) {
+		set := e.status().AckSet
+		return !slices.Contains(set, node), strings.Join(set, " ")
+	})
+	c.must(0, "mysqld", "stop", other)
+
+	c.must(0, "mysqld", "start", node)
+	e.grow(10)
+	e.issue(coded.CodeUnverified, "first difference: app, table early", true)
 }

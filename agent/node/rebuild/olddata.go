@@ -23,8 +23,8 @@ func knownDifference(p xtra.Place, old xtra.Replaced) string {
 	if mark, marked := datadir.ReadUnverified(p.Old()); marked {
 		return "the old data were never verified to match the primary (" + mark.String() + ")"
 	}
-	if conflict, found := datadir.ReadConflict(p.Old()); found {
-		return "the old data may have rows that the primary lacks, because their replication had stopped (" + conflict.Text + ")"
+	if suspicion, found := datadir.ReadSuspicion(p.Old()); found {
+		return "the node may have had rows that the primary lacks (" + suspicion.Why + ")"
 	}
 	if old.Unlogged {
 		if only := p.OnlyOld(); len(only) > 0 {

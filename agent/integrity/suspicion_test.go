@@ -8,21 +8,21 @@ import (
 	"ha/raftfsm"
 )
 
-func TestPromotionPassesAConflictToTheReplicas(t *testing.T) {
+func TestPromotionPassesASuspicionToTheReplicas(t *testing.T) {
 	for primary, promoted := range map[raftfsm.NodeID]bool{"a": true, "b": false} {
 		w := watcherOf(t, "a")
 		w.cfg.DataDir = t.TempDir()
-		if err := datadir.NoteConflict(w.cfg.DataDir, 1062, time.Now()); err != nil {
+		if err := datadir.Suspect(w.cfg.DataDir, "its replication had stopped", time.Now()); err != nil {
 			t.Fatal(err)
 		}
 		s := &raftfsm.State{Primary: primary, Phase: raftfsm.PhaseSettled, Members: []raftfsm.Member{{ID: "a"}, {ID: "b"}}}
-		w.compareAfterConflict(s)
+		w.passSuspicionOn(s)
 
 		gaps := New(w.cfg).Integrity().Gaps // as after a restart of the agent
 		suspected := len(gaps) == 1 && gaps[0].Node == "b" && gaps[0].IsPrecaution()
-		_, stays := datadir.ReadConflict(w.cfg.DataDir)
+		_, stays := datadir.ReadSuspicion(w.cfg.DataDir)
 		if suspected != promoted || stays == promoted {
-			t.Errorf("with the primary %s, the gaps are %+v, and the conflict stays: %t", primary, gaps, stays)
+			t.Errorf("with the primary %s, the gaps are %+v, and the suspicion stays: %t", primary, gaps, stays)
 		}
 	}
 }
