@@ -56,6 +56,8 @@ clean_up() {
 		echo "== killing leftover processes: $(ps -o comm= -p "${pids//$'\n'/,}" 2>/dev/null | sort | uniq -c | xargs)"
 		kill -9 $pids 2>/dev/null
 	fi
+	# A test that was interrupted has not unmounted its small disk.
+	findmnt -rn -o TARGET | grep -e "^$RUN/" -e "^$HA_TEST_MEMORY/" | sort -r | xargs -r umount -l
 	rm -rf --one-file-system "$RUN" "$HA_TEST_MEMORY"
 }
 
