@@ -15,15 +15,11 @@ func isSuspect(r *Report) bool {
 // SuspectAwaitsComparison reports whether a replica is suspected, and can be compared with the primary.
 func SuspectAwaitsComparison(s *State, r *Report) bool {
 	isReplica := r.Node != s.WithReceiverAsPrimary().Primary
-	return r.Suspicion != "" && isReplica && !r.applierFailed() && canBeEqual(s, r)
+	canBeEqual := !s.Outdated(r.Node) && !PartialCopy(s, r) && !delayed(r)
+	return r.Suspicion != "" && isReplica && !r.applierFailed() && canBeEqual
 }
 
 func (r *Report) applierFailed() bool { return r.Replica != nil && r.Replica.SQLError != "" }
-
-// canBeEqual reports whether a comparison with the primary could end the doubt about a replica.
-func canBeEqual(s *State, r *Report) bool {
-	return !s.Outdated(r.Node) && !PartialCopy(s, r) && !delayed(r)
-}
 
 // describeSuspicion returns an error code and a text that follows the member's name.
 func (d *judge) describeSuspicion(r *Report) (code, text string) {
@@ -31,8 +27,9 @@ func (d *judge) describeSuspicion(r *Report) (code, text string) {
 		return coded.CodeNotFollowing, "does not replicate from the primary, and may have other data"
 	}
 	text = "may not have the primary's data: " + r.Suspicion + ". "
-	if !canBeEqual(d.s, r) {
-		return coded.CodeUnverified, text + "It cannot be compared, so run: ha rebuild --node " + d.name(r.Node) + " --from best"
+	if delayed(r) {
+		rebuild := "ha rebuild --node " + d.name(r.Node) + " --from best"
+		return coded.CodeUnverified, text + "Remove its delay until it has been compared, or run: " + rebuild
 	}
 	return coded.CodeUnverified, text + "It is compared automatically"
 }

@@ -3,6 +3,7 @@
 package raftfsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -52,8 +53,9 @@ func (d *planner) sendOrder(o Order, again bool) *OrderView {
 		return nil
 	}
 	n := d.v.Node(o.To)
-	if o.Op == OpFollow && o.UUID == "" && n.Report != nil && n.Report.Mysqld == MysqldRunning {
-		o.UUID = n.Report.ServerUUID // the order was decided for these data, and an empty server may not simply replay the logs
+	if o.Op == OpFollow && n.Report != nil && n.Report.Mysqld == MysqldRunning {
+		// The order was decided for these data, and an empty server may not simply replay the logs.
+		o.UUID = cmp.Or(o.UUID, n.Report.ServerUUID)
 		o.Unlogged = n.Report.noData() && d.primaryHasTables()
 	}
 	since := d.s.AuthIndex

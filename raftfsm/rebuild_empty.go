@@ -95,7 +95,7 @@ func (d rebuildPlanner) provision(p, n *NodeView, m Member) bool {
 		return false
 	}
 	// A commit that waits for this member's acknowledgement can block the copy.
-	commitsWait := d.s.Policy.Availability == Strict && len(d.acknowledging()) < d.s.K
+	commitsWait := !m.Follower && d.s.Policy.Availability == Strict && len(d.acknowledging()) < d.s.K
 	prefersClone := d.primaryHasTables() && !commitsWait || p.Report.DataSize >= minCloneSize || p.Report.TableOptions
 	if !mustClone && (!prefersClone || m.RebuildsFailed >= maxRebuildAttempts) {
 		return false

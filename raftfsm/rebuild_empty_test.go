@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -267,6 +268,10 @@ func TestEmptyMemberIsCopiedOrCompared(t *testing.T) {
 		if maybe() {
 			s.updateMember("c", func(m *Member) { m.RebuildsFailed = maxRebuildAttempts })
 		}
+		acker := maybe() // a promotion puts any member into the ack set if it finds no better one
+		if acker {
+			s.Ackers = []Acker{{Node: "c", ServerUUID: empty.ServerUUID}}
+		}
 		d := newDecider(&s, &v)
 		m, _ := s.Member("c")
 		switch {
@@ -275,20 +280,44 @@ func TestEmptyMemberIsCopiedOrCompared(t *testing.T) {
 			s.Epoch++
 			d.replication.repointAll()
 		case !d.rebuilds.provision(&v.Nodes[0], &v.Nodes[2], m):
-			d.replication.follow(&v.Nodes[0], &v.Nodes[2], m, false)
+			d.replication.follow(&v.Nodes[0], &v.Nodes[2], m, acker)
 		}
 		seen["copy"] += len(d.out.Commit)
 		for _, o := range d.out.Do {
 			if o.To != "c" || o.Op != OpFollow {
 				continue
 			}
-			seen["replay in phase "+string(s.Phase)]++
+			seen[fmt.Sprint("replay in phase ", s.Phase, " as an acker: ", o.Ack)]++
 			if !o.Unlogged {
 				t.Errorf("seed %d: the empty member replays the logs, and is not compared", seed)
 			}
 		}
 	}
-	if len(seen) != 3 || seen["copy"] == 0 {
+	if len(seen) != 5 || seen["copy"] == 0 {
 		t.Errorf("some ways to get data were not taken: %v", seen)
+	}
+}
+
+// A follower releases no commit, and one with a delay could not be compared after a replay.
+func TestEmptyFollowerWaitsForItsCopy(t *testing.T) {
+	s, v := replicated(t)
+	s.Policy.Availability = Strict
+	s.K = 1
+	primary := v.Nodes[0].Report
+	primary.DataSize, primary.HasTables, primary.Attached = 70<<20, true, nil
+	for _, follower := range []bool{false, true} {
+		s.updateMember("c", func(m *Member) { m.Follower = follower })
+		m, _ := s.Member("c")
+		if copied := newDecider(&s, &v).rebuilds.provision(&v.Nodes[0], &v.Nodes[2], m); copied != follower {
+			t.Errorf("while commits wait, it is a follower: %t; it is copied: %t", follower, copied)
+		}
+	}
+
+	s.Phase = PhasePromote
+	s.Epoch++
+	d := newDecider(&s, &v)
+	d.replication.repointAll()
+	if slices.ContainsFunc(d.out.Do, func(o Order) bool { return o.To == "c" }) {
+		t.Errorf("it replays the logs during a promotion: %+v", d.out.Do)
 	}
 }

@@ -223,6 +223,7 @@ func (d replicationPlanner) repointAll() {
 		case d.mustNotReplay(p, n): // it is empty, and is cloned after the promotion is complete
 		case acker:
 			d.sendOrder(d.withRefetch(d.ackOrder(m, d.primarySource(m))), again)
+		case m.Follower && n.Report.noData(): // the promotion does not need it, so it can wait for a copy
 		case d.mayBeAcknowledged(n.Report.Received.Minus(d.s.Floor)): // do not discard received rows that clients may have been told are committed
 		case d.s.Epoch > 1:
 			follow := Order{To: m.ID, Op: OpFollow, Source: d.primarySource(m), Discard: !d.s.Floor.Contains(n.Report.Received)}
