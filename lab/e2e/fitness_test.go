@@ -269,7 +269,7 @@ var memberProbes = map[raftfsm.Use]probe[*member]{
 	raftfsm.UseReplace: (*member).replaced,
 }
 
-var aboutData = regexp.MustCompile(`filters out replicated rows|must not be promoted|may lack rows|that the primary lacks|lacks data`)
+var aboutData = regexp.MustCompile(`filters out replicated rows|must not be promoted|not proven to match|may lack rows|that the primary lacks|lacks data`)
 
 func (m *member) promoted(fit bool) (bool, string) {
 	done, said := m.succeeds("switchover", "--to", m.node, fmt.Sprint("--dry-run=", fit))
