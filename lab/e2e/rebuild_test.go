@@ -220,7 +220,7 @@ func TestCopy(t *testing.T) {
 		return got != "unreachable" && got != uuid, got
 	})
 	c.healthy()
-	c.issue("HA-OLD-DATA", "their replication had stopped", true)
+	c.issue("HA-OLD-DATA", "its replication had stopped", true)
 	if err := os.RemoveAll(filepath.Join(c.NodeDir(node), "data.old")); err != nil {
 		t.Fatal(err)
 	}
