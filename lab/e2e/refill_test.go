@@ -16,6 +16,7 @@ import (
 
 	"ha/api"
 	"ha/commands/sandbox"
+	"ha/mysqlctl/mysqltest"
 )
 
 // memoryWriter writes to a MEMORY table on whichever server takes it, until stop.
@@ -62,7 +63,15 @@ func TestMemoryTablesRefilled(t *testing.T) {
 	stop := e.memoryWriter()
 	for _, node := range []string{c.replicas(st)[0], st.Primary} {
 		at := time.Now()
+		// MariaDB cannot cut an unacknowledged change of a MEMORY table from its log, so that would need a rebuild.
+		pauses := node == st.Primary && mysqltest.OnMariaDB(t)
+		if pauses {
+			stop()
+		}
 		e.kill(node, sandbox.KillMysqld)
+		if pauses {
+			stop = e.memoryWriter()
+		}
 		e.eventually(10*time.Second, "status misses "+node, func() (bool, string) {
 			now := e.status()
 			return now.Health != api.HealthOK, string(now.Health)
