@@ -51,7 +51,7 @@ var ruleMutants = []mutant{
 	{name: "a final position is not required", profile: "stopped", changes: []change{{"failover_catchup.go", "byAckers.Union(*d.s.Final)", "byAckers"}}},
 	{name: "a final position is not withdrawn", profile: "stopped", changes: []change{{"machine.go", "	s.Request = nil\n	s.Final = nil\n", "	s.Request = nil\n"}}},
 	// Identities.
-	{name: "an order to replicate holds for other data", changes: []change{{"planner.go", "o.UUID = n.Report.ServerUUID", ""}}},
+	{name: "an order to replicate holds for other data", changes: []change{{"planner.go", "cmp.Or(o.UUID, n.Report.ServerUUID)", "cmp.Or(o.UUID)"}}},
 	{name: "a cloned identity is admitted", profile: cloneProfile, changes: []change{sharedIdentities}},
 	{name: "MariaDB: a cloned identity is admitted", flavor: MariaDB, profile: cloneProfile, changes: []change{sharedIdentities}},
 	// R1, closed.
