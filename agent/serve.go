@@ -196,7 +196,9 @@ func (a *Agent) openDatabase(c *node.Config, password string) (db database, err 
 	base := a.sys.mysqld(run)
 	db.admin, db.certs = base.Admin, certs.New(a.env, base.Admin)
 	checked := func(b localdb.Base) *mysqld.Server { return db.certs.Verifying(a.ids.Checking(b), b.Admin) }
-	c.Mysqld, c.MysqlDir = localdb.NewServer(a.env, checked(base), run, a.sys.mysqld), a.cfg.MySQL.DataDir
+	c.Mysqld = localdb.NewServer(a.env, checked(base), run, a.sys.mysqld)
+	c.MysqlDir = a.cfg.MySQL.DataDir
+	c.ErrorLog = a.cfg.MySQL.LogFile
 	c.Scratch = func(dir string) *mysqld.Server {
 		return checked(a.sys.mysqld(localdb.ScratchConfig(a.env, dir, password)))
 	}

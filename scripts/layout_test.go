@@ -116,6 +116,7 @@ var rules = map[string]rule{
 
 	// The daemon's foundations. Each part of the node imports only those before it.
 	"agent/node/internal":    {layer: 4},
+	"agent/node/conflict":    {layer: 4},
 	"agent/node/received":    {layer: 4},
 	"agent/node/mysqld":      {layer: 4},
 	"agent/node/nodetest":    {layer: 4, also: "agent/node/mysqld"},

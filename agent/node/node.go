@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"ha/agent/node/conflict"
 	"ha/agent/node/fence"
 	"ha/agent/node/lease"
 	"ha/agent/node/mysqld"
@@ -42,6 +43,7 @@ type Config struct {
 	// Mysqld is the node's server, or nil for a witness. MysqlDir is the server's data directory.
 	Mysqld   *mysqld.Server
 	MysqlDir string
+	ErrorLog string // the path of the server's error log, if it has one
 	// Scratch, if set, creates a temporary server on an empty data directory, to run CLONE when the node's own
 	// mysqld does not start. The temporary server must not listen on the same address as that mysqld.
 	Scratch func(dataDir string) *mysqld.Server
@@ -123,10 +125,11 @@ type Config struct {
 // Node manages one agent's mysqld. It connects the supervisor, fence, observer, rebuilder and executor.
 type Node struct {
 	parts
-	id    string // random ID of this run of the agent
-	place xtra.Place
-	exec  *executor
-	acked *received.Tracker // nil on a witness
+	conflicts *conflict.Watcher
+	id        string // random ID of this run of the agent
+	place     xtra.Place
+	exec      *executor
+	acked     *received.Tracker // nil on a witness
 	// closedForExit is true once StopForExit has made a primary read-only with no commit waiting.
 	closedForExit atomic.Bool
 	final         atomic.Pointer[raftfsm.FinalPosition] // the position at which it did so
@@ -208,6 +211,7 @@ func (n *Node) wire() {
 		InMaintenance: n.inMaintenance, Alone: cfg.Alone, AwaitsLease: cfg.AwaitsLease, Trigger: n.Trigger,
 		Opened: cfg.Opened, Closed: cfg.Closed, Lead: cfg.Lead, Leave: cfg.Leave, Reader: cfg.Reader,
 	})
+	n.conflicts = conflict.New(conflict.Config{DataDir: cfg.MysqlDir, ErrorLog: cfg.ErrorLog, Log: n.log})
 	housekeeping := make(chan struct{}, 1)
 	observing := observer.Config{
 		Server: observer.Server{Process: md.Process, Connections: md.Connections, Options: md.Options, Monitor: md.Monitor, Files: md.Files,
@@ -215,7 +219,7 @@ func (n *Node) wire() {
 		Tokens: n.tokens, Supervisor: n.sup, Fence: n.fence, Clock: cfg.Clock, Log: n.log, DataDir: cfg.DataDir,
 		InMaintenance: n.inMaintenance, Slowdown: n.slow, NewReport: n.newReport, Send: cfg.Send,
 		OnReplicaLeftovers: func() { wait.Signal(housekeeping) },
-		OnConflict:         func(number int) { n.rebuild.NoteConflict(number) },
+		OnStatus:           n.conflicts.Observe,
 	}
 	if cfg.WitnessLog != nil {
 		observing.FillWitness = cfg.WitnessLog.Fill
@@ -258,6 +262,7 @@ func (n *Node) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	if n.md != nil {
 		n.takeOverMysqld(ctx)
+		n.conflicts.CatchUp()
 		group.Go(func() error { return n.sup.Run(ctx) })
 		group.Go(func() error { return n.fence.Run(ctx) })
 		group.Go(func() error {

@@ -186,6 +186,9 @@ var (
 	Suspect = declare(File{Name: "ha.suspect", Place: Server, Durable: true, Mode: 0o644,
 		Holds:     "why the data are to be compared, such as a replication error; it stays until they are found equal",
 		IfDamaged: stillMarked})
+	ErrorsSeen = declare(File{Name: "ha.errors-seen", Place: Server, Durable: true, Mode: 0o644, Key: "searched",
+		Holds:     "how far the error log was searched for replication errors",
+		IfDamaged: compared})
 	Crashed = declare(File{Name: "ha.crashed", Place: Server, Durable: true, Mode: 0o644,
 		Holds:     "marks that a crash or the applier is the reason for that",
 		IfDamaged: stillMarked})

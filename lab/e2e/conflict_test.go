@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +13,7 @@ import (
 	"ha/commands/sandbox"
 	"ha/internal/coded"
 	"ha/internal/statefile"
+	"ha/mysqlctl/flavor"
 )
 
 // conflict is a cluster in which a replica has stopped at a duplicate key.
@@ -88,6 +91,32 @@ func TestRepairedReplicaThatStillDiffers(t *testing.T) {
 		t.Errorf("%s has the rows %s, want 1,3", c.node, rows)
 	}
 	c.check()
+}
+
+// The error comes and goes while the agent is down, so only mysqld's error log tells of it.
+func TestReplicaThatWasRepairedWithoutItsAgent(t *testing.T) {
+	needsTwoReplicas(t)
+	e := newE2E(t, "127.0.161.0")
+	st := e.healthy()
+	c := conflict{copies{e}, st.Primary, replicasOf(st)[0], replicasOf(st)[1]}
+	c.createEarlyTable(c.primary, c.node)
+	e.writeOnReplica(c.node, "SET sql_log_bin = 0", "INSERT INTO app.early VALUES (1), (2)")
+	e.kill(c.node, sandbox.KillAgent)
+	e.exec(c.primary, "INSERT INTO early VALUES (1)")
+	e.eventually(time.Minute, "the applier stops", func() (bool, string) {
+		text, err := os.ReadFile(filepath.Join(c.NodeDir(c.node), "mysqld.log"))
+		return bytes.Contains(text, []byte("Duplicate entry")), fmt.Sprint(err)
+	})
+	repair := []string{"STOP REPLICA", "SET sql_log_bin = 0", "DELETE FROM app.early WHERE id = 1", "START REPLICA"}
+	if e.Flavor.Has(flavor.SuperReadOnly) {
+		repair = slices.Concat([]string{"SET GLOBAL super_read_only = OFF"}, repair, []string{"SET GLOBAL super_read_only = ON"})
+	}
+	e.inSession(c.node, repair...)
+	e.awaitNumber([]string{c.node}, "SELECT COUNT(*) FROM app.early", 2)
+
+	e.start(c.node)
+	c.issue(coded.CodeUnverified, "first difference: app, table early", true)
+	c.rebuildInPlace(coded.ExitRefused)
 }
 
 // A replica that is equal after the repair needs no rebuild, and may be overwritten again.

@@ -136,6 +136,9 @@ func (e ReplicaError) UnrelatedToRows() bool {
 	return e.Interrupted() || e.Class() == ApplierInterrupted || e.Number == 1950
 }
 
+// FollowsAnother reports whether an applier error of MySQL only says that another thread has failed or was stopped.
+func (e ReplicaError) FollowsAnother() bool { return e.Number == 1756 || e.Number == 3030 }
+
 // SourceRefused reports whether the source has answered, but cannot send its binary log.
 func (e ReplicaError) SourceRefused() bool { return e.Number == 1236 || e.Number == 13114 }
 

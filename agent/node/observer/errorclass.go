@@ -1,7 +1,6 @@
 package observer
 
 import (
-	"ha/mysqlctl"
 	"ha/mysqlctl/flavor"
 	"ha/raftfsm"
 )
@@ -29,16 +28,4 @@ func applierErrorClass(e flavor.ReplicaError) raftfsm.ErrorClass {
 		return ""
 	}
 	return raftfsm.ErrorClass(flavor.ApplyCause(e))
-}
-
-// noticeConflict passes on an applier error that may come from differing data.
-func (o *Observer) noticeConflict(st *mysqlctl.Status) {
-	if st.Replica == nil {
-		return
-	}
-	e := st.Replica.SQLError
-	report := raftfsm.ReplicaReport{SQLClass: applierErrorClass(e), Damaged: e.Damaged()}
-	if report.MayShowDifference() && !e.UnrelatedToRows() {
-		o.cfg.OnConflict(e.Number)
-	}
 }

@@ -78,8 +78,8 @@ type Config struct {
 	Send func(context.Context, raftfsm.Report) (raftfsm.Grant, error)
 	// OnReplicaLeftovers is called when a writable server still has the settings of a replica.
 	OnReplicaLeftovers func()
-	// OnConflict is called with the number of an applier error that may come from differing data.
-	OnConflict func(number int)
+	// OnStatus is called after each successful poll, before its report is sent.
+	OnStatus func(*mysqlctl.Status)
 }
 
 // Observer polls mysqld and sends the reports. Polling and reporting run separately, so a hung
@@ -315,7 +315,7 @@ func (o *Observer) poll(ctx context.Context) {
 	}
 	if err == nil {
 		o.cfg.Received.Observe(epoch, run+changes, st)
-		o.noticeConflict(&st)
+		o.cfg.OnStatus(&st)
 	}
 	if slow {
 		o.pollSlowFacts(ctx, run, st)

@@ -6,7 +6,6 @@
 package rebuild
 
 import (
-	"fmt"
 	"time"
 
 	"ha/mysqlctl/datadir"
@@ -21,20 +20,6 @@ func (rb *Rebuilder) noteDoubt() bool {
 	defer rb.mu.Unlock()
 	rb.doubted = rb.doubted || marked || hasGap
 	return rb.doubted
-}
-
-// NoteConflict records an applier error that may come from differing data, so that a rebuild keeps them. It is called
-// at every poll while the error lasts.
-func (rb *Rebuilder) NoteConflict(number int) {
-	now := time.Now()
-	why := fmt.Sprintf("its replication had stopped with error %d at %s", number, now.UTC().Format(time.RFC3339))
-	err := datadir.Suspect(rb.place.DataDir, why, now)
-	rb.mu.Lock()
-	defer rb.mu.Unlock()
-	if err != nil && !rb.conflictUnsaved {
-		rb.log.Warn("cannot record a replication error: run `ha verify --data` once it is repaired", "err", err)
-	}
-	rb.conflictUnsaved = err != nil
 }
 
 // NoteReplay records that an empty server is about to be filled from the binary logs, which may lack rows.

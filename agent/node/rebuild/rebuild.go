@@ -114,8 +114,6 @@ type Rebuilder struct {
 
 	fromPrimary bool // the donor is the primary
 	doubted     bool // see noteDoubt
-
-	conflictUnsaved bool // the last NoteConflict has failed
 }
 
 // New returns an idle rebuilder.

@@ -1,4 +1,4 @@
-// This file searches MariaDB's error log, across rotations, for the lines about skipped transactions.
+// This file searches the error log from where an earlier search has ended, across rotations.
 
 package process
 
@@ -19,13 +19,6 @@ import (
 	"time"
 )
 
-// skipLine matches the lines that MariaDB logs when the applier has used up a skip counter, and when the receiver
-// starts at a file position instead of a GTID. They are too long for a client to forge in a user or schema name.
-var skipLine = regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\d +\d+:\d\d:\d\d \d+ \[Note\] (?:Master '.*': )?(?:` +
-	`'SQL_SLAVE_SKIP_COUNTER=\d+' executed at relay_log_file=.*, relay_log_pos=.*, master_log_name=.*, master_log_pos=.* and new position at ` +
-	`relay_log_file=.*, relay_log_pos=.*, master_log_name=.*, master_log_pos=.*|` +
-	`Slave I/O thread: connected to master '.*', ?replication started in log '.*' at position \d+)$`)
-
 // maxLogLine is the length above which a line is searched in pieces.
 const maxLogLine = 64 << 10
 
@@ -43,10 +36,9 @@ func (c LogCursor) Far(earlier LogCursor) bool {
 	return c != earlier && (earlier == LogCursor{} || c.Offset < earlier.Offset || c.Offset-earlier.Offset > logTail)
 }
 
-// LastSkip returns the last line after the cursor about a used skip counter or a start by file position, or "", and
-// the next cursor. It includes the rotated logs in the same directory. With the zero cursor or with tailOnly, it searches
-// at most logTail bytes of the current log.
-func LastSkip(logFile string, from LogCursor, tailOnly bool) (line string, next LogCursor) {
+// lastLine returns the last wanted line after the cursor, or "", and the next cursor. It includes the rotated logs in
+// the same directory. With the zero cursor or with tailOnly, it searches at most logTail bytes of the current log.
+func lastLine(logFile string, from LogCursor, tailOnly bool, wanted func(line []byte) bool) (line string, next LogCursor) {
 	tailOnly = tailOnly || from == LogCursor{}
 	st, err := os.Stat(logFile)
 	switch {
@@ -56,22 +48,22 @@ func LastSkip(logFile string, from LogCursor, tailOnly bool) (line string, next 
 		if st.Size() < from.Offset || st.Size()-from.Offset > logTail {
 			from = LogCursor{Offset: max(0, st.Size()-logTail)}
 		}
-		if line, next, err = searchLog(logFile, from); err != nil {
+		if line, next, err = searchLog(logFile, from, wanted); err != nil {
 			return "", LogCursor{}
 		}
 		return line, next
 	case tailOnly:
 		return "", LogCursor{Modified: time.Now().UnixNano()}
 	case from.Length > 0:
-		if line, next, err = searchLog(logFile, from); err == nil {
+		if line, next, err = searchLog(logFile, from, wanted); err == nil {
 			return line, next
 		}
 	}
 	next = from
 	for _, name := range logsSince(logFile, from) {
-		found, end, err := searchLog(name, from)
+		found, end, err := searchLog(name, from, wanted)
 		if errors.Is(err, errOtherLog) {
-			found, end, err = searchLog(name, LogCursor{})
+			found, end, err = searchLog(name, LogCursor{}, wanted)
 		}
 		if errors.Is(err, fs.ErrNotExist) { // a rotation is under way
 			break
@@ -116,8 +108,8 @@ func logsSince(logFile string, c LogCursor) (names []string) {
 
 var errOtherLog = errors.New("the cursor belongs to another log")
 
-// searchLog is LastSkip for one file.
-func searchLog(name string, c LogCursor) (line string, next LogCursor, err error) {
+// searchLog is lastLine for one file.
+func searchLog(name string, c LogCursor, wanted func(line []byte) bool) (line string, next LogCursor, err error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return "", c, err
@@ -147,7 +139,7 @@ func searchLog(name string, c LogCursor) (line string, next LogCursor, err error
 			return line, c, err
 		}
 		c.Offset, c.Length, c.Checksum = c.Offset+int64(len(l)), int64(len(l)), crc32.ChecksumIEEE(l)
-		if (bytes.Contains(l, []byte("SKIP_COUNTER")) || bytes.Contains(l, []byte("started in log"))) && skipLine.Match(l) {
+		if wanted(l) {
 			line = strings.ToValidUTF8(string(bytes.TrimSpace(l)), "?")
 		}
 	}
