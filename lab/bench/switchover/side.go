@@ -190,13 +190,15 @@ func (b *side) round(ctx context.Context, w *waits, idle bool) error {
 		return err
 	}
 	acks, to := b.load.Acks(), time.Now()
-	gap, worst := load.Gap(acks, at, to), load.WorstWriter(acks, at, to)
+	gap, gapBegan := load.LongestGap(acks, at, to)
+	worst := load.WorstWriter(acks, at, to)
 	w.gaps, w.worst = append(w.gaps, gap), append(w.worst, worst)
 	w.usual = append(w.usual, load.WorstWriter(acks, quiet, at))
 	if gap > b.tooLong {
 		b.explain(at, to)
 	}
-	fmt.Printf("%s to %s: gap %d ms, slowest writer %d ms\n", old, first.Server, gap.Milliseconds(), worst.Milliseconds())
+	fmt.Printf("%s to %s: gap %d ms from %d ms on, slowest writer %d ms\n",
+		old, first.Server, gap.Milliseconds(), gapBegan.Sub(at).Milliseconds(), worst.Milliseconds())
 	return b.note(ctx, &w.steps)
 }
 
