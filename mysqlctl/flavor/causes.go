@@ -35,9 +35,12 @@ func ApplyCause(e ReplicaError) Cause {
 	if cause, _ := matchError(applyErrors, strconv.Itoa(e.Number)); cause != "other" {
 		return cause
 	}
-	cause, _ := matchError(applyErrors, e.Text)
+	cause, _ := matchError(applyErrors, logPosition.ReplaceAllString(e.Text, ""))
 	return cause
 }
+
+// logPosition matches the GTIDs and positions in an applier's message, which may look like error numbers.
+var logPosition = regexp.MustCompile(`transaction '[^']*'|end_log_pos \d+|Gtid \d+-\d+-\d+`)
 
 // errorPattern recognizes the errors that have one cause. It matches error numbers where possible, because
 // lc_messages changes the language of the text. A capture group holds the option or file that the error names.

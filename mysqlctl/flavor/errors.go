@@ -3,6 +3,7 @@ package flavor
 import (
 	"cmp"
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -130,14 +131,28 @@ func (e ReplicaError) Interrupted() bool {
 	return e.Number == 1053 || e.Number == 1317 || e.Number == 1927 || e.Number == 1964
 }
 
-// UnrelatedToRows reports whether an applier error is known not to come from rows or tables: the applier was interrupted,
-// now or in an earlier attempt, or MariaDB has refused a GTID that was out of order.
+// UnrelatedToRows reports whether an applier error is known not to come from rows or tables.
 func (e ReplicaError) UnrelatedToRows() bool {
-	return e.Interrupted() || e.Class() == ApplierInterrupted || e.Number == 1950
+	switch e.Number {
+	case 1756, 3030: // another thread of MySQL's applier was stopped, or has an error of its own
+		return true
+	case 1755: // MySQL cannot apply a transaction in parallel
+		return true
+	case 13124: // MySQL's log has this number where a client gets 1872
+		return true
+	case 1942, 1950: // MariaDB could not record its position, or has refused a GTID that was out of order
+		return true
+	case 1593: // any fatal error
+		return strings.Contains(e.Text, "initializing relay log position")
+	case 0: // the error log has cut a long message off
+		return interruptedText.MatchString(e.Text)
+	}
+	return e.Interrupted() || e.Class() == ApplierInterrupted || e.Class() == ChannelUnreadable
 }
 
-// FollowsAnother reports whether an applier error of MySQL only says that another thread has failed or was stopped.
-func (e ReplicaError) FollowsAnother() bool { return e.Number == 1756 || e.Number == 3030 }
+// interruptedText matches how MariaDB begins the message about a statement that was stopped, or could not get its locks.
+var interruptedText = regexp.MustCompile(`^Error '(?:Connection was killed|Query execution was interrupted|Server shutdown in progress|` +
+	`Commit failed due to failure of an earlier commit|Lock wait timeout exceeded|Deadlock found)`)
 
 // SourceRefused reports whether the source has answered, but cannot send its binary log.
 func (e ReplicaError) SourceRefused() bool { return e.Number == 1236 || e.Number == 13114 }

@@ -29,10 +29,11 @@ type Config struct {
 
 // Watcher marks the data directory (datadir.Suspect). It is not safe for concurrent use.
 type Watcher struct {
-	cfg      Config
-	stored   record            // the content of statefile.ErrorsSeen
-	searched process.LogCursor // at or after stored.Searched, with no conflict between them
-	failing  bool              // the last attempt to write to the data directory has failed
+	cfg       Config
+	stored    record            // the content of statefile.ErrorsSeen
+	searched  process.LogCursor // at or after stored.Searched
+	mustStore bool              // a conflict lies between them, which would count again after a restart
+	failing   bool              // the last attempt to write to the data directory has failed
 }
 
 // record is the content of statefile.ErrorsSeen.
@@ -65,11 +66,8 @@ func mayShowDifference(e flavor.ReplicaError) bool {
 	return report.MayShowDifference() && !e.UnrelatedToRows()
 }
 
-// isConflict reports whether a logged error may come from differing data. If it only follows from another error, that
-// one has a line of its own.
 func isConflict(logged process.ApplierError) bool {
-	e := flavor.ReplicaError(logged)
-	return mayShowDifference(e) && !e.FollowsAnother()
+	return mayShowDifference(flavor.ReplicaError(logged))
 }
 
 // searchLog looks for a conflict in the new lines of the error log. If the data have no record of a search, mayBegin
@@ -101,7 +99,8 @@ func (w *Watcher) searchLog(mayBegin bool) error {
 		}
 	}
 	w.searched = next
-	if conflict != nil || next.Far(stored.Searched) {
+	w.mustStore = w.mustStore || conflict != nil
+	if w.mustStore || next.Far(stored.Searched) {
 		return w.store()
 	}
 	return nil
@@ -128,6 +127,7 @@ func (w *Watcher) store() error {
 		return err
 	}
 	w.stored = next
+	w.mustStore = false
 	return nil
 }
 

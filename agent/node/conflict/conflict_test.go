@@ -86,7 +86,15 @@ func TestLoggedErrors(t *testing.T) {
 			"handler error HA_ERR_KEY_NOT_FOUND, Gtid 0-7-249, Internal MariaDB error code: 1032", "error 1032"},
 		{mariadbError + "Error 'Table 'b' already exists' on query. Default database: 'a'. Query: 'CREATE TABLE b (\n" +
 			"id INT)', Gtid 0-7-3, Internal MariaDB error code: 1050", "an error"},
+		{mysqlError + "Worker 1 failed executing transaction 'a:1213' at source log b.1, end_log_pos 1205; " +
+			"Error 'Unknown column 'c' in 'b'' on query, Error_code: MY-001054", "error 1054"},
+		{mariadbError + "Slave SQL thread was stopped with incomplete event group having non-transactional changes, " +
+			"Internal MariaDB error code: 1593", "error 1593"},
 
+		{mariadbError + "Error 'Connection was killed' on query. Default database: 'a'. Query: 'ALTER TABLE b\n" +
+			"ADD c INT', Gtid 0-7-3, Internal MariaDB error code: 1927", ""},
+		{mariadbError + "Error initializing relay log position: Could not find target log, Internal MariaDB error code: 1593", ""},
+		{mysqlError + "Replica failed to initialize applier metadata structure from the repository, Error_code: MY-013124", ""},
 		{strings.Replace(duplicateKey, "channel ''", "channel 'other'", 1), ""},
 		{mysqlError + "Worker 1 failed executing transaction; Lock wait timeout exceeded, Error_code: MY-001205", ""},
 		{mysqlError + "Worker 1 failed executing transaction; The table 'b' is full, Error_code: MY-001114", ""},
