@@ -175,7 +175,8 @@ func (b *statusBuilder) requireServer(c *claim, m raftfsm.Member, r *raftfsm.Rep
 		return
 	}
 	suspected := r.Suspicion != "" && !raftfsm.PartialCopy(s, r)
-	differs := s.Outdated(m.ID) || s.HasGap(m.ID) || suspected
+	unverified := raftfsm.HasProblem(r, coded.CodeUnverified) && !m.Follower && b.external == nil
+	differs := s.Outdated(m.ID) || s.HasGap(m.ID) || suspected || unverified
 	empty := raftfsm.NotProvisioned(s, b.View, m.ID).Code != ""
 	c.require(r.ReadOnly || r.SuperReadOnly, "%s is writable", m.Name)
 	c.require(!differs && !empty && b.errantOf(m).IsEmpty(), "%s does not have the primary's data", m.Name)

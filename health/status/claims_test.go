@@ -122,10 +122,19 @@ func TestMaintenanceHidesNoDifference(t *testing.T) {
 	}
 }
 
-func TestSuspectedReplicaIsNotOK(t *testing.T) {
-	st := statusOf(func(in *Input) { in.Reports["a3"].Report.Suspicion = "error 1062" })
-	reported := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeUnverified })
-	if st.Health != api.HealthDegraded || !reported {
-		t.Errorf("the health is %s, with the issues %+v", st.Health, st.Issues)
+func TestReplicaInDoubtIsNotOK(t *testing.T) {
+	for name, doubt := range map[string]func(*raftfsm.Report){
+		"suspected":  func(r *raftfsm.Report) { r.Suspicion = "error 1062" },
+		"unverified": func(r *raftfsm.Report) { r.Problems = []raftfsm.Problem{{Code: coded.CodeUnverified}} },
+	} {
+		st := statusOf(func(in *Input) {
+			in.State.Ackers = in.State.Ackers[:1]
+			in.Reports["a1"].Report.Attached = []string{uuid2}
+			doubt(in.Reports["a3"].Report)
+		})
+		reported := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeUnverified })
+		if st.Health != api.HealthDegraded || !reported {
+			t.Errorf("%s: the health is %s, with the issues %+v", name, st.Health, st.Issues)
+		}
 	}
 }
