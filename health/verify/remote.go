@@ -29,7 +29,7 @@ func answer(ctx context.Context, own *mysqlctl.Server, q api.AskData, ready func
 	cancel()
 	if err != nil {
 		return api.DataNote{}, coded.Timeout("the node did not catch up with the primary within %s: %w", catchUpTimeout, err).
-			WithHint("wait until its lag is small (`ha status`)")
+			WithHint("see `ha status`: wait until its lag is small, or if its replication has stopped, choose the other nodes with --node")
 	}
 	r, err := own.Tables.Reader(ctx)
 	if err != nil {
