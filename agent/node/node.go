@@ -219,7 +219,7 @@ func (n *Node) wire() {
 		Tokens: n.tokens, Supervisor: n.sup, Fence: n.fence, Clock: cfg.Clock, Log: n.log, DataDir: cfg.DataDir,
 		InMaintenance: n.inMaintenance, Slowdown: n.slow, NewReport: n.newReport, Send: cfg.Send,
 		OnReplicaLeftovers: func() { wait.Signal(housekeeping) },
-		OnStatus:           n.conflicts.Observe,
+		OnStatus:           n.onStatus,
 	}
 	if cfg.WitnessLog != nil {
 		observing.FillWitness = cfg.WitnessLog.Fill
@@ -243,6 +243,12 @@ func (n *Node) wire() {
 	n.rebuild = rebuild.New(rebuilding)
 	n.exec = &executor{parts: &n.parts, housekeeping: housekeeping, orderLock: make(chan struct{}, 1)}
 	n.exec.ctx, n.exec.cancel = context.WithCancelCause(context.Background())
+}
+
+// onStatus records what a poll shows about the server's data.
+func (n *Node) onStatus(st *mysqlctl.Status) {
+	n.conflicts.Observe(st)
+	n.rebuild.ObserveMarks(st.ServerUUID)
 }
 
 // recipient returns the parts of a server that receive a clone.

@@ -70,6 +70,24 @@ func TestOldDataOfAReplicaWithADuplicateKeyAreKept(t *testing.T) {
 	c.check()
 }
 
+// What has made one replica differ may have done the same to the other, so a copy of that one is compared.
+func TestReplicaWithADuplicateKeyIsComparedAfterItsRebuild(t *testing.T) {
+	for name, rebuild := range map[string]func(conflict){
+		"rebuilt": func(c conflict) { c.try("rebuild", "--node", c.node, "--from", c.other, "--wait", "90s") },
+		"emptied": func(c conflict) {
+			c.stopAndEmpty(c.node)
+			c.must(0, "mysqld", "start", c.node)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newConflict(t, "(1), (2)")
+			c.writeOnReplica(c.other, "SET sql_log_bin = 0", "INSERT INTO app.early VALUES (2)")
+			rebuild(c)
+			c.issue(coded.CodeUnverified, "first difference: app, table early", true)
+		})
+	}
+}
+
 // Repairing the row at which a replica has stopped does not hide that another one differs. An operator whose disk cannot
 // keep the old data follows the advice of the refusal, and the node then also gets the rows that are in no binary log.
 func TestRepairedReplicaThatStillDiffers(t *testing.T) {

@@ -22,6 +22,27 @@ func (rb *Rebuilder) noteDoubt() bool {
 	return rb.doubted
 }
 
+// isMarked reports whether the data directory has either of the marks that ask for a comparison.
+func (rb *Rebuilder) isMarked() bool {
+	_, unverified := datadir.ReadUnverified(rb.place.DataDir)
+	_, suspected := datadir.ReadSuspicion(rb.place.DataDir)
+	return unverified || suspected
+}
+
+// ObserveMarks is called with the server's UUID after each poll. It remembers that the data are marked until the same
+// server is seen without a mark, because an operator who empties the directory removes the marks too.
+func (rb *Rebuilder) ObserveMarks(uuid string) {
+	marked := rb.isMarked()
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	switch {
+	case marked:
+		rb.markedServer = uuid
+	case uuid == rb.markedServer:
+		rb.markedServer = ""
+	}
+}
+
 // NoteReplay records that an empty server is about to be filled from the binary logs, which may lack rows.
 func (rb *Rebuilder) NoteReplay() error {
 	return datadir.Suspect(rb.place.DataDir, "it was filled from the binary logs, and not from a copy", time.Now())
@@ -29,8 +50,9 @@ func (rb *Rebuilder) NoteReplay() error {
 
 // passDoubt marks a replica's copy as unverified if the old data are in doubt.
 func (rb *Rebuilder) passDoubt() error {
-	doubted := rb.noteDoubt()
+	doubted := rb.noteDoubt() || rb.isMarked()
 	rb.mu.Lock()
+	doubted = doubted || rb.markedServer != ""
 	fromPrimary := rb.fromPrimary
 	rb.mu.Unlock()
 	if !doubted || fromPrimary {
@@ -55,4 +77,5 @@ func (rb *Rebuilder) forgetDoubt() {
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
 	rb.doubted = false
+	rb.markedServer = ""
 }

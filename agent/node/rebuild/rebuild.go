@@ -112,8 +112,9 @@ type Rebuilder struct {
 	done     chan struct{}
 	swapped  chan struct{} // closed when the copied data have replaced the data directory
 
-	fromPrimary bool // the donor is the primary
-	doubted     bool // see noteDoubt
+	fromPrimary  bool   // the donor is the primary
+	doubted      bool   // see noteDoubt
+	markedServer string // see ObserveMarks
 }
 
 // New returns an idle rebuilder.
