@@ -27,8 +27,13 @@ type donor struct {
 // donors returns the possible donors for a recipient, best first. It prefers, in this order: a healthy member, a
 // replica, a donor that did not fail last time, the same zone, and less lag. After repeated failures even the
 // primary is preferred to the donor that failed, because the recipient may be unable to reach that donor.
+//
+// A recipient in doubt prefers the primary to a replica. A replica may have the same fault, so its copy would have to be
+// compared, which reads all of the primary's data too.
 func (d rebuildPlanner) donors(rec Member, req RebuildRequest) []donor {
 	last := rec.RebuildsFailed >= maxRebuildAttempts-1
+	wantsPrimary := d.inDoubt(rec.ID)
+	hasWantedRole := func(c donor) bool { return (c.m.ID == d.s.Primary) == wantsPrimary }
 	var out []donor
 	for _, m := range d.s.DataMembers() {
 		if m.ID == rec.ID || req.From != "" && m.ID != req.From {
@@ -39,6 +44,9 @@ func (d rebuildPlanner) donors(rec Member, req RebuildRequest) []donor {
 			c.refusal = d.checkDonor(rec, m, req)
 		}
 		c.description = "the primary, which is busy serving clients"
+		if wantsPrimary {
+			c.description = "the primary, whose copy needs no comparison"
+		}
 		if m.ID != d.s.Primary && c.refusal.Code == "" {
 			c.lag = d.v.Node(m.ID).Report.Replica.Lag
 			c.description = fmt.Sprintf("a healthy replica, %.1f s behind", c.lag.Seconds())
@@ -57,7 +65,7 @@ func (d rebuildPlanner) donors(rec Member, req RebuildRequest) []donor {
 			trueFirst(a.refusal.Code == "", b.refusal.Code == ""),
 			trueFirst(!a.locked, !b.locked),
 			trueFirst(last && a.m.ID != req.Failed, last && b.m.ID != req.Failed),
-			trueFirst(a.m.ID != d.s.Primary, b.m.ID != d.s.Primary),
+			trueFirst(hasWantedRole(a), hasWantedRole(b)),
 			trueFirst(a.m.ID != req.Failed, b.m.ID != req.Failed),
 			trueFirst(a.m.Zone == rec.Zone, b.m.Zone == rec.Zone),
 			cmp.Compare(a.lag/time.Second, b.lag/time.Second),
@@ -65,6 +73,12 @@ func (d rebuildPlanner) donors(rec Member, req RebuildRequest) []donor {
 		)
 	})
 	return out
+}
+
+// inDoubt reports whether a member's rows may differ from the primary's.
+func (d rebuildPlanner) inDoubt(id NodeID) bool {
+	r := d.v.Node(id).Report
+	return d.s.HasGap(id) || r != nil && isSuspect(r) || HasProblem(r, coded.CodeUnverified)
 }
 
 // checkDonor returns why a donor is not compatible with a recipient.

@@ -52,6 +52,20 @@ func TestDonorOfTheLastAttempt(t *testing.T) {
 	}
 }
 
+func TestRecipientInDoubtCopiesThePrimary(t *testing.T) {
+	for name, doubt := range map[string]func(*State, *Report){
+		"suspected":  func(_ *State, r *Report) { r.Suspicion = "error 1062" },
+		"unverified": func(_ *State, r *Report) { r.Problems = []Problem{{Code: coded.CodeUnverified}} },
+		"differs":    func(s *State, _ *Report) { s.Gaps = []Gap{{Node: "c", Kind: GapCompared}} },
+	} {
+		s, v := replicated(t)
+		doubt(&s, v.Nodes[2].Report)
+		if _, donors, refusal := PlanRebuild(&s, &v, RebuildRequest{Recipient: "c"}); refusal.Code != "" || donors[0].Node != "a" {
+			t.Errorf("%s: %+v, %+v", name, refusal, donors)
+		}
+	}
+}
+
 // A server that is being backed up is not chosen as a donor. A request that names it is refused as busy.
 func TestDonorDuringBackup(t *testing.T) {
 	s, v := replicated(t)
@@ -300,7 +314,7 @@ func TestBrokenMemberIsRebuilt(t *testing.T) {
 		from   NodeID
 		alone  bool
 	}{
-		"for long":               {func(*State, *View) {}, "b", true},
+		"for long":               {func(*State, *View) {}, "a", true},
 		"not long enough":        {func(_ *State, v *View) { v.Nodes[2].ApplierErrorFor -= time.Second }, "", false},
 		"the applier runs again": {func(_ *State, v *View) { v.Nodes[2].Report.Replica.SQLError = "" }, "", false},
 		"never by policy":        {func(s *State, _ *View) { s.Policy.RebuildBroken = 0 }, "", false},
