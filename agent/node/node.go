@@ -235,7 +235,7 @@ func (n *Node) wire() {
 		Place:  n.place, Tokens: n.tokens, Supervisor: n.sup, Fence: n.fence, Clock: cfg.Clock, Log: n.log,
 		StartTimeout: cfg.StartTimeout, LastReport: n.Report, Trigger: n.Trigger, OnReplaced: n.invalidate, Primary: cfg.Primary, HasGap: cfg.HasGap,
 		RunContext: func() context.Context { return n.exec.running() },
-		Stream:     cfg.Stream, AwaitArchived: cfg.AwaitArchived, NoCopy: cfg.NoCopy,
+		Stream:     cfg.Stream, AwaitArchived: cfg.AwaitArchived, NoCopy: cfg.NoCopy, AgentDir: cfg.DataDir,
 	}
 	if cfg.Scratch != nil {
 		rebuilding.Scratch = func(dir string) rebuild.Recipient { return recipient(cfg.Scratch(dir)) }

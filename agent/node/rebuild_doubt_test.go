@@ -14,12 +14,14 @@ import (
 
 	"ha/agent/node/mysqld"
 	"ha/agent/node/nodetest"
+	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
 	"ha/raftfsm"
 )
 
-// Doubts of all kinds, comparisons and rebuilds follow each other at random. Only a comparison or a copy of the primary ends a doubt.
+// Doubts of all kinds, comparisons, deletions and rebuilds follow each other at random.
+// Only a comparison or a copy of the primary ends a doubt.
 func TestDoubtOutlivesTheCopyOfAReplica(t *testing.T) {
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -154,7 +156,7 @@ func (w *doubtWorld) changeDoubt() {
 	}
 	dir := w.b.md.Dir
 	var err error
-	kind := w.random.IntN(6)
+	kind := w.random.IntN(7)
 	switch kind {
 	case 0:
 		err = datadir.Distrust(dir, "a crash")
@@ -162,14 +164,34 @@ func (w *doubtWorld) changeDoubt() {
 		err = datadir.NoteDifference(dir, "a row")
 	case 2: // an operator's comparison is recorded only in the cluster's state
 		w.gap.Store(true)
+	case 3:
+		err = datadir.Suspect(dir, "its replication had stopped", time.Now())
 	default: // a comparison finds equal rows
 		mark, _ := datadir.ReadUnverified(dir)
 		err = datadir.Trust(dir, mark)
 	}
-	w.inDoubt = kind <= 2
+	w.inDoubt = kind <= 3
 	if err != nil {
 		w.b.t.Fatal(err)
 	}
+	time.Sleep(5 * time.Second)
+	if w.random.IntN(3) == 0 {
+		w.emptyByHand()
+	}
+}
+
+// emptyByHand stops the agent, and gives the server other data without a mark, as if an operator had deleted its files.
+func (w *doubtWorld) emptyByHand() {
+	b := w.b
+	b.end()
+	for _, mark := range []statefile.File{statefile.Unverified, statefile.Suspect} {
+		if err := os.RemoveAll(mark.In(b.md.Dir).String()); err != nil {
+			b.t.Fatal(err)
+		}
+	}
+	b.md.Set(func(s *nodetest.State) { s.UUID = fmt.Sprintf("%08x-0000-4000-8000-000000000000", w.random.Uint32()) })
+	b.begin()
+	time.Sleep(5 * time.Second)
 }
 
 func (w *doubtWorld) rebuild(lease uint64) {

@@ -43,6 +43,9 @@ var (
 	RefusedAsCopy = declare(File{Name: "refused-as-copy", Place: Agent, Durable: true,
 		Holds:     "why the agent does not start: another host has the same `node-id`",
 		IfDamaged: stillMarked})
+	DoubtedData = declare(File{Name: "doubted-data", Place: Agent, Durable: true,
+		Holds:     "the `server_uuid` of data that await a comparison, in case someone deletes them",
+		IfDamaged: stillMarked})
 	DoubtedCommits = declare(File{Name: "doubted-commits.json", Place: Agent, Durable: true, Key: "lost",
 		Holds:     "commits that `KILL QUERY` confirmed without an acknowledgement",
 		IfDamaged: "the status warns of lost commits until you remove the file"})

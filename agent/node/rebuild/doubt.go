@@ -6,8 +6,10 @@
 package rebuild
 
 import (
+	"os"
 	"time"
 
+	"ha/internal/statefile"
 	"ha/mysqlctl/datadir"
 )
 
@@ -29,19 +31,39 @@ func (rb *Rebuilder) isMarked() bool {
 	return unverified || suspected
 }
 
-// ObserveMarks is called with the server's UUID after each poll. It remembers that the data are marked until the same
-// server is seen without a mark, because an operator who empties the directory removes the marks too.
+// ObserveMarks is called with the server's UUID after each poll. An operator who empties the data directory removes its
+// marks too, so the agent's own directory records them until the same server is seen without one.
 func (rb *Rebuilder) ObserveMarks(uuid string) {
-	marked := rb.isMarked()
-	rb.mu.Lock()
-	defer rb.mu.Unlock()
-	switch {
-	case marked:
-		rb.markedServer = uuid
-	case uuid == rb.markedServer:
-		rb.markedServer = ""
+	record := rb.doubtedData()
+	server, recorded := record.Mark()
+	var err error
+	switch marked := rb.isMarked(); {
+	case marked && server != uuid:
+		err = record.Write([]byte(uuid + "\n"))
+	case !marked && recorded && server == uuid:
+		err = os.Remove(record.String())
+	}
+	if err != nil {
+		rb.log.Debug("cannot record whether the data are in doubt", "err", err) // the next poll tries again
 	}
 }
+
+// keepDoubt records a doubt about data that a rebuild is about to delete, so that only a copy ends it.
+func (rb *Rebuilder) keepDoubt() {
+	if !rb.inDoubt() {
+		return
+	}
+	if err := rb.doubtedData().Write([]byte("deleted\n")); err != nil {
+		rb.log.Warn("cannot record that the data were in doubt: run `ha verify --data` after the rebuild", "err", err)
+	}
+}
+
+// inDoubt reports whether anything speaks against the node's data, or against earlier ones that no copy has replaced.
+func (rb *Rebuilder) inDoubt() bool {
+	return rb.noteDoubt() || rb.isMarked() || rb.doubtedData().Marked()
+}
+
+func (rb *Rebuilder) doubtedData() statefile.Path { return statefile.DoubtedData.In(rb.cfg.AgentDir) }
 
 // NoteReplay records that an empty server is about to be filled from the binary logs, which may lack rows.
 func (rb *Rebuilder) NoteReplay() error {
@@ -50,9 +72,8 @@ func (rb *Rebuilder) NoteReplay() error {
 
 // passDoubt marks a replica's copy as unverified if the old data are in doubt.
 func (rb *Rebuilder) passDoubt() error {
-	doubted := rb.noteDoubt() || rb.isMarked()
+	doubted := rb.inDoubt()
 	rb.mu.Lock()
-	doubted = doubted || rb.markedServer != ""
 	fromPrimary := rb.fromPrimary
 	rb.mu.Unlock()
 	if !doubted || fromPrimary {
@@ -74,8 +95,8 @@ func (rb *Rebuilder) markOldData(keep bool) error {
 
 // forgetDoubt is called once the copy is in use.
 func (rb *Rebuilder) forgetDoubt() {
+	_ = os.Remove(rb.doubtedData().String()) // otherwise the next copy is compared too
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
 	rb.doubted = false
-	rb.markedServer = ""
 }

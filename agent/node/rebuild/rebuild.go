@@ -69,6 +69,7 @@ type Config struct {
 	Clock        lease.Clock
 	Log          *slog.Logger
 	StartTimeout time.Duration
+	AgentDir     string // the agent's data directory
 
 	// RunContext returns the context that a rebuild runs under, or nil if the node is not running.
 	RunContext func() context.Context
@@ -112,9 +113,8 @@ type Rebuilder struct {
 	done     chan struct{}
 	swapped  chan struct{} // closed when the copied data have replaced the data directory
 
-	fromPrimary  bool   // the donor is the primary
-	doubted      bool   // see noteDoubt
-	markedServer string // see ObserveMarks
+	fromPrimary bool // the donor is the primary
+	doubted     bool // see noteDoubt
 }
 
 // New returns an idle rebuilder.

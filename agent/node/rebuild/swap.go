@@ -270,7 +270,7 @@ func (rb *Rebuilder) empty(ctx context.Context, o raftfsm.Order) error {
 	if err := datadir.SavePersisted(rb.place.DataDir); err != nil { // only warn: an in-place rebuild often runs on a full disk
 		rb.log.Warn("cannot save the SET PERSIST variables: they will be lost when the rebuild deletes the data directory", "err", err)
 	}
-	rb.noteDoubt()
+	rb.keepDoubt()
 	rb.log.Warn("removing this node's data to free space for an in-place rebuild", "dir", rb.place.DataDir)
 	if _, err := rb.md.Files.DropLogs(rb.place.DataDir, nil); err != nil {
 		return err
