@@ -28,8 +28,8 @@ func TestStarvation(t *testing.T) {
 		quota, period time.Duration
 		busy          int // other processes that compete for each host's quota
 	}{
-		{"servers", lab.Mysqld, 5 * time.Millisecond, 500 * time.Millisecond, 0},
-		{"hosts", "", 10 * time.Millisecond, 100 * time.Millisecond, 30},
+		{"servers", lab.Mysqld, 5 * time.Millisecond, time.Second, 0},
+		{"hosts", "", 10 * time.Millisecond, 100 * time.Millisecond, 80},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newScene(t)
