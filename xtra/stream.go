@@ -116,8 +116,11 @@ func (s *Sender) Files(ctx context.Context, dir string) (Tree, error) {
 
 // End sends v as the final message and closes the stream. The receiver rejects a stream without that message.
 func (s *Sender) End(v any) error {
-	err := s.Note(endNote, v)
-	return errors.Join(err, s.tar.Close(), s.comp.Close(), s.out.Flush())
+	if err := s.Note(endNote, v); err != nil {
+		return err
+	}
+	_ = errors.Join(s.tar.Close(), s.comp.Close(), s.out.Flush()) // the receiver needs no more, and may have hung up
+	return nil
 }
 
 // Abort releases the sender's compressor without completing the stream. After End it does nothing.

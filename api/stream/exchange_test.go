@@ -2,12 +2,14 @@ package stream
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"ha/api"
 	"ha/internal/coded"
@@ -67,5 +69,26 @@ func TestUnreadableErrorNote(t *testing.T) {
 	err := Notes(nil)(noteError, []byte("no JSON"))
 	if coded.ExitCode(err) != coded.ExitFailed || !strings.Contains(err.Error(), "no JSON") {
 		t.Error(err)
+	}
+}
+
+// hangUp is a client that disconnects after the first message.
+type hangUp struct {
+	*httptest.ResponseRecorder
+	disconnect func()
+}
+
+func (h hangUp) Flush()                         { h.disconnect() }
+func (hangUp) SetWriteDeadline(time.Time) error { return nil }
+
+func TestClientMayHangUpOnceItHasTheResult(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	client := hangUp{httptest.NewRecorder(), cancel}
+	if err := Respond(ctx, client, 0, func(*xtra.Sender) (any, error) { return 7, nil }); err != nil {
+		t.Errorf("the sender has failed: %v", err)
+	}
+	if end, err := xtra.ReceiveBlocks(t.Context(), client.Body, io.Discard, nil); string(end) != "7" || err != nil {
+		t.Errorf("the client got %q, %v", end, err)
 	}
 }
