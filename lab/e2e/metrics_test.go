@@ -163,6 +163,10 @@ func TestMetrics(t *testing.T) {
 	alert := p.await(`ALERTS{alertname="HaFailover",alertstate="firing"}`, func(series) bool { return true })
 	t.Logf("%v", alert.Metric)
 
+	e.ha("pause") // the failover's own issues may have come and gone between two scrapes
+	p.await(`ha_cluster_issue{code="HA-PAUSED"}`, func(series) bool { return true })
+	e.ha("resume")
+
 	var names struct{ Data []string }
 	if err := p.get("/api/v1/label/__name__/values", &names); err != nil {
 		t.Fatal(err)
