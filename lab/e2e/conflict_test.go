@@ -76,6 +76,10 @@ func TestReplicaWithADuplicateKeyIsComparedAfterItsRebuild(t *testing.T) {
 		"rebuilt": func(c conflict) { c.try("rebuild", "--node", c.node, "--from", c.other, "--wait", "90s") },
 		"emptied": func(c conflict) {
 			c.stopAndEmpty(c.node)
+			c.eventually(time.Minute, c.node+" leaves the ack set", func() (bool, string) { // an acker would replay the logs
+				set := c.status().AckSet
+				return !slices.Contains(set, c.node), strings.Join(set, " ")
+			})
 			c.must(0, "mysqld", "start", c.node)
 		},
 	} {
