@@ -34,10 +34,13 @@ func (rb *Rebuilder) isMarked() bool {
 // ObserveMarks is called with the server's UUID after each poll. An operator who empties the data directory removes its
 // marks too, so the agent's own directory records them until the same server is seen without one.
 func (rb *Rebuilder) ObserveMarks(uuid string) {
+	rb.recording.Lock()
+	defer rb.recording.Unlock()
 	record := rb.doubtedData()
 	server, recorded := record.Mark()
 	var err error
 	switch marked := rb.isMarked(); {
+	case server == deletedServer: // the poll may have begun before the deletion
 	case marked && server != uuid:
 		err = record.Write([]byte(uuid + "\n"))
 	case !marked && recorded && server == uuid:
@@ -48,12 +51,17 @@ func (rb *Rebuilder) ObserveMarks(uuid string) {
 	}
 }
 
+// deletedServer takes the place of the UUID in statefile.DoubtedData once a rebuild has deleted the data.
+const deletedServer = "deleted"
+
 // keepDoubt records a doubt about data that a rebuild is about to delete, so that only a copy ends it.
 func (rb *Rebuilder) keepDoubt() {
+	rb.recording.Lock()
+	defer rb.recording.Unlock()
 	if !rb.inDoubt() {
 		return
 	}
-	if err := rb.doubtedData().Write([]byte("deleted\n")); err != nil {
+	if err := rb.doubtedData().Write([]byte(deletedServer + "\n")); err != nil {
 		rb.log.Warn("cannot record that the data were in doubt: run `ha verify --data` after the rebuild", "err", err)
 	}
 }
