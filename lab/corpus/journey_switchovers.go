@@ -20,8 +20,18 @@ const (
 	concurrentTests    = 4
 )
 
-// A session's default engine is not logged, and a stock replica cannot apply another engine's UPDATE to a CSV table.
-var defaultsToCSV = regexp.MustCompile(`(?i)storage_engine\W+csv`)
+var (
+	defaultsToCSV = regexp.MustCompile(`(?i)storage_engine\W+csv`)
+	altersTable   = regexp.MustCompile(`(?i)\balter\s+table\b`)
+)
+
+// needsOnePrimary reports whether a change of primary in mid-test could stop a stock replica too. A session's default
+// engine is not logged, so only the first primary would use it. It could not apply another engine's UPDATE to a CSV
+// table, or an ALTER TABLE that only the other engine accepts.
+func (t *test) needsOnePrimary() bool {
+	altersOtherEngine := t.direct.OtherEngine && altersTable.MatchString(t.script)
+	return altersOtherEngine || defaultsToCSV.MatchString(t.script)
+}
 
 // switchovers plays the tests through the router while the primary changes, and then compares the servers.
 func (b *batch) switchovers(ctx context.Context) error {
@@ -59,8 +69,8 @@ func (b *batch) playRouted(ctx context.Context, switchovers int) error {
 		stops := random(b.run.seed, "stops of "+t.name).Perm(t.direct.Statements)
 		stops = stops[:min(switchovers, len(stops))]
 		slices.Sort(stops)
-		if switchovers > 0 && defaultsToCSV.MatchString(t.script) {
-			b.note("tests not interrupted, because only the first primary would use CSV", t.name)
+		if switchovers > 0 && t.needsOnePrimary() {
+			b.note("tests not interrupted, because only the first primary would use their default engine", t.name)
 			stops = nil
 		}
 		p := b.run.newPlayer(playing, t, c.Router.Write, stops)
