@@ -11,7 +11,6 @@ import (
 
 	"ha/backup"
 	"ha/commands/sandbox"
-	"ha/lab/mycnf"
 )
 
 // largeRowShare is the part of the large file that holds rows.
@@ -30,11 +29,7 @@ func (b *bench) up(ctx context.Context) error {
 	if err := os.WriteFile(wrapper, fmt.Appendf(nil, "#!/bin/sh\nexec %q \"$@\" --found\n", binary), 0o700); err != nil {
 		return err
 	}
-	options, err := mycnf.Write(b.dir, "")
-	if err != nil {
-		return err
-	}
-	box, _, err := sandbox.Up(ctx, sandbox.Options{Dir: b.dir, Binary: wrapper, Mysqld: b.mysqld, Witnesses: -1, DefaultsFile: options})
+	box, _, err := sandbox.Up(ctx, sandbox.Options{Dir: b.dir, Binary: wrapper, Mysqld: b.mysqld, Witnesses: -1})
 	if box != nil {
 		b.box = box
 	}

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ha/commands/sandbox"
+	"ha/lab/mycnf"
 )
 
 const (
@@ -58,9 +59,13 @@ func (b *bench) load(ctx context.Context) error {
 		return errors.Join(err, os.RemoveAll(b.dir))
 	}
 	fmt.Printf("the data was loaded in %.0f s\n", time.Since(began).Seconds())
+	options, err := mycnf.Write(b.dir, "")
+	if err != nil {
+		return err
+	}
 	at := func(port uint16) string { return netip.AddrPortFrom(base.Next(), port).String() }
 	text, err := json.Marshal(sandbox.Sandbox{
-		Base: b.base, Port: sandbox.DefaultPort, MySQLPort: sandbox.DefaultMySQLPort, Mysqld: b.mysqld,
+		Base: b.base, Port: sandbox.DefaultPort, MySQLPort: sandbox.DefaultMySQLPort, Mysqld: b.mysqld, DefaultsFile: options,
 		Nodes: []sandbox.Node{{Name: node, Agent: at(sandbox.DefaultPort), MySQL: at(sandbox.DefaultMySQLPort)}},
 	})
 	if err != nil {
