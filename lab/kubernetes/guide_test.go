@@ -117,9 +117,22 @@ func testTemplate(t *testing.T) {
 		r.checkMaxConnections("600")
 	})
 	r.recreateWithRefusedOption()
-	const tables = `SELECT COUNT(*) FROM information_schema.tables WHERE table_name = 'load_rows'`
-	if n := r.run(`kubectl exec ` + delayed + ` -- mysql -uroot -Ne "` + tables + `"`); n != "0" {
-		r.Errorf("the delayed replica has %s of the tables that were created %s ago", n, time.Since(r.acks[0].At))
+	r.checkDelay()
+}
+
+// checkDelay uses a new schema, because a delayed replica may get a current copy until it has applied its first transaction.
+func (r *release) checkDelay() {
+	const grace = 5 * time.Second // a replica without a delay needs milliseconds
+	count := func(pod string) string {
+		return `kubectl exec ` + pod + ` -- mysql -uroot -Ne "SELECT COUNT(*) FROM information_schema.schemata WHERE schema_name = 'late'"`
+	}
+	r.makePrimary("db-0")
+	r.run(`kubectl exec db-0 -- mysql -uroot -e "CREATE SCHEMA late"`)
+	r.await(count("db-1") + " | grep -x 1")
+	time.Sleep(grace)
+	r.healthy()
+	if r.run(count(delayed)) != "0" {
+		r.Errorf("the delayed replica has a schema that was created %s ago", grace)
 	}
 }
 
