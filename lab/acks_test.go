@@ -46,6 +46,10 @@ func TestOnlyAckerAgentRestarts(t *testing.T) {
 	strikeReplicaAgent(t, "restarted")
 }
 
+// crashWindow is how long an agent must have run for its next crash to count as a single one. After two crashes in a row,
+// it leaves the acknowledgements to mysqld for that long.
+const crashWindow = 15 * time.Second
+
 // strikeReplicaAgent injects each of these agentFaults into an agent that is the coordinator, and into one that is not.
 func strikeReplicaAgent(t *testing.T, faults ...string) {
 	for _, name := range faults {
@@ -53,8 +57,13 @@ func strikeReplicaAgent(t *testing.T, faults ...string) {
 			t.Run(role+" "+name, func(t *testing.T) {
 				var h *lab.Host
 				runFault(t, "Process", fault{
-					name:   t.Name(),
-					before: func(s *scene, _ api.Status) { h = s.replicaThatCoordinates(role == "coordinator") },
+					name: t.Name(),
+					before: func(s *scene, _ api.Status) {
+						if name == "killed" && role == "follower" { // the former coordinator may be struck again
+							s.wait(crashWindow)
+						}
+						h = s.replicaThatCoordinates(role == "coordinator")
+					},
 					inject: func(s *scene, st api.Status) { s.unnoticed(st.Primary, func() { agentFaults[name](s, h) }) },
 				})
 			})
