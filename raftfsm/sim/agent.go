@@ -71,6 +71,7 @@ type task struct {
 	ans   raftfsm.Answer
 	reply func(raftfsm.Answer)
 	dead  bool
+	began int64
 	until int64
 }
 
@@ -355,7 +356,7 @@ func (a *Agent) execute(o raftfsm.Order, reply func(raftfsm.Answer)) {
 		a.cur.fail(coded.CodeStaleToken, "superseded by a newer order")
 		a.cancelReadOnly()
 	}
-	t := &task{a: a, order: o, ans: ans, reply: reply, until: a.w.now + 10000}
+	t := &task{a: a, order: o, ans: ans, reply: reply, began: a.w.now, until: a.w.now + 10000}
 	a.cur = t
 	t.later(t.carryOutSlowly)
 }
@@ -379,6 +380,7 @@ func (t *task) finish() {
 	}
 	t.dead = true
 	t.a.load.orderEnded = t.a.w.now
+	t.a.w.noteLateRemoteAcker(t.order, t.a.w.now-t.began)
 	if o := t.order; o.Op == raftfsm.OpSeal && t.ans.OK && o.UUID != "" {
 		t.ans.NoOps = t.a.md.examine(raftfsm.Errant(t.ans.Executed, t.ans.Received, o.Keep, o.UUID))
 	}

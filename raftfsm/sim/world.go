@@ -82,8 +82,9 @@ type World struct {
 	onlySlow bool // the only fault is an overload
 	watched  bool // agents watch for imports and resets
 
-	zones  Zones
-	spread bool // every acknowledged row must be in two zones
+	zones           Zones
+	spread          bool // every acknowledged row must be in two zones
+	remoteAckerLate bool // an acker in another zone was so slow to connect that a spare may take over
 
 	// Imports and resets.
 	bypassed   int       // how many there have been

@@ -118,10 +118,24 @@ func (w *World) loseZone(of raftfsm.NodeID, after int64) {
 	})
 }
 
+// noteLateRemoteAcker records that an acker in another zone took so long to obey an order to follow that it may count
+// as detached. The messages and the primary's next poll can use up the rest of acks_short.
+func (w *World) noteLateRemoteAcker(o raftfsm.Order, took int64) {
+	s := &w.machine.State
+	remoteAcker := o.Op == raftfsm.OpFollow && o.Ack && w.zones.apart(s.Primary, o.To)
+	if w.spread && remoteAcker && took >= s.Policy.AcksShort.Milliseconds()*3/4 {
+		w.remoteAckerLate = true
+	}
+}
+
 // checkSpread checks S8: an acknowledged row is also on a disk in another zone. S8 does not hold while a slow acker
-// has made commits wait for fewer acknowledgements than the policy asks for.
+// has made commits wait for fewer acknowledgements than the policy asks for, or has let a spare take over. The status
+// then shows HA-ONE-ZONE.
 func (w *World) checkSpread(r *Row) {
-	if s := &w.machine.State; !w.spread || s.K > 0 && s.K < s.KPolicy() {
+	s := &w.machine.State
+	fewerAcks := s.K > 0 && s.K < s.KPolicy()
+	spareTookOver := w.remoteAckerLate && !raftfsm.InTwoZones(s)
+	if !w.spread || fewerAcks || spareTookOver {
 		return
 	}
 	if !slices.ContainsFunc(w.order, func(id raftfsm.NodeID) bool {
