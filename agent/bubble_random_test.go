@@ -48,11 +48,16 @@ var clusterShapes = []clusterShape{
 }
 
 // A seed fixes the steps and their pauses, but not how the goroutines interleave. Repeat a failed seed with -count.
+// A release plays 2,000 seeds, in parts, so that a run with a time budget keeps those that have ended.
 //
 //ha:run none=test idle
 //ha:run none=ci idle -random.from=11 -random.seeds=40
 //ha:run none=ci idle race -random.seeds=2
-//ha:run none=release idle -random.from=51 -random.seeds=1950
+//ha:run none=release idle -random.from=51 -random.seeds=390
+//ha:run none=release idle -random.from=441 -random.seeds=390
+//ha:run none=release idle -random.from=831 -random.seeds=390
+//ha:run none=release idle -random.from=1221 -random.seeds=390
+//ha:run none=release idle -random.from=1611 -random.seeds=390
 func TestBubbleRandom(t *testing.T) {
 	usual := debug.SetGCPercent(400) // that saves a fifth of the time
 	t.Cleanup(func() { debug.SetGCPercent(usual) })
