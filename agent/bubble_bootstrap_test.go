@@ -1,12 +1,17 @@
 package agent
 
 import (
+	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
 	"ha/api"
+	"ha/config/host"
 	"ha/internal/coded"
 )
 
@@ -114,4 +119,45 @@ func TestBubbleTwoClustersMeet(t *testing.T) {
 			})
 		}
 	})
+}
+
+// The commit index is saved once a second, so an agent that dies right after its bootstrap starts without a cluster.
+// Its MySQL data may already be marked as that cluster's.
+func TestBubbleCrashAfterBootstrap(t *testing.T) {
+	t.Parallel()
+	for _, expect := range []int{0, 1} {
+		t.Run(fmt.Sprint("bootstrap_expect=", expect), func(t *testing.T) {
+			inBubble(t, func(b *bubble) {
+				n1 := b.dataHost()
+				if expect > 0 {
+					n1.cfg.BootstrapExpect = expect
+					n1.cfg.Join = []string{hostIP(1) + ":8801"}
+				}
+				n1.start()
+				b.within(time.Minute, "the data are marked", func() (bool, string) {
+					id, _ := host.ClusterOfData(n1.cfg.MySQL.DataDir)
+					return id != "", ""
+				})
+				was := n1.conn.ClusterID()
+				n1.kill()
+				n1.join()
+
+				store, err := raftboltdb.NewBoltStore(filepath.Join(n1.cfg.DataDir, "raft.db"))
+				if err != nil {
+					t.Fatal(err)
+				}
+				if err := errors.Join(store.SetUint64([]byte("ha committed index"), 0), store.Close()); err != nil {
+					t.Fatal(err)
+				}
+				n1.start()
+				time.Sleep(30 * time.Second)
+				if isClosed(n1.done) {
+					t.Fatalf("the agent has ended: %v", n1.err)
+				}
+				if got := n1.conn.ClusterID(); got != was || !n1.writable() {
+					t.Errorf("cluster %s became %q; writable: %t", was, got, n1.writable())
+				}
+			})
+		})
+	}
 }

@@ -30,6 +30,11 @@ import (
 
 // bootstrapCluster creates a new cluster with this node as its only member.
 func (svc *Service) bootstrapCluster(ctx context.Context) error {
+	if svc.conn.Raft.LastIndex() > 0 { // the MySQL data may belong to the cluster in that log
+		if found, err := svc.findClusterInLog(ctx); found || err != nil {
+			return err
+		}
+	}
 	if id, named := host.ClusterOfData(svc.Config.MySQL.DataDir); named {
 		return coded.Refused(coded.CodeNotEmpty,
 			"%s holds the data of cluster %s, and this agent's data_dir is new: refusing to bootstrap another cluster on these data",
@@ -45,13 +50,8 @@ func (svc *Service) bootstrapCluster(ctx context.Context) error {
 			return coded.Failed("bootstrap the Raft group: %w", err)
 		}
 	}
-	for !svc.conn.Raft.IsLeader() && svc.Cluster.ClusterID() == "" {
-		if err := wait.For(ctx, 10*time.Millisecond); err != nil {
-			return err
-		}
-	}
-	if svc.Cluster.ClusterID() != "" || svc.conn.Raft.Barrier(ctx) == nil && svc.Cluster.ClusterID() != "" {
-		return nil // already bootstrapped
+	if found, err := svc.findClusterInLog(ctx); found || err != nil {
+		return err
 	}
 	// An earlier bootstrap was interrupted.
 	if svc.Config.Found && !svc.inspected && (len(host.UserSchemas(svc.Config.MySQL.DataDir)) > 0 || mayBeReplica(svc.Config.MySQL.DataDir, true)) {
@@ -86,6 +86,21 @@ func (svc *Service) bootstrapCluster(ctx context.Context) error {
 	}
 	svc.Log.Info("cluster bootstrapped", "cluster", svc.Cluster.ClusterID(), "node", svc.Config.Name)
 	return nil
+}
+
+// findClusterInLog waits until the Raft log has been applied, and reports whether it has created a cluster. An agent that
+// dies within a second of its bootstrap has not saved the commit index, and so starts without that cluster.
+func (svc *Service) findClusterInLog(ctx context.Context) (found bool, err error) {
+	for !svc.conn.Raft.IsLeader() && svc.Cluster.ClusterID() == "" {
+		if err := wait.For(ctx, 10*time.Millisecond); err != nil {
+			return false, err
+		}
+	}
+	if svc.Cluster.ClusterID() != "" {
+		return true, nil
+	}
+	applied := svc.conn.Raft.Barrier(ctx) == nil
+	return applied && svc.Cluster.ClusterID() != "", nil
 }
 
 // shareInherited gives a new cluster the settings that a takeover has chosen for it.

@@ -17,6 +17,10 @@ const (
 	lastRelease  = "cb30f977"
 )
 
+// bootstrapSaved is when an agent of an earlier release may be killed. If it dies within a second of its bootstrap, it
+// refuses to start again.
+const bootstrapSaved = 3 * time.Second
+
 // release is an earlier release, and how it stores its backups. It always has directories.
 type release struct {
 	name, commit      string
@@ -40,6 +44,7 @@ func (r release) start(s *site) (c *cluster, readers []host) {
 	text, err := os.ReadFile(c.first().config())
 	s.must(err)
 	s.writeFile(c.first().config(), string(text)+settings)
+	time.Sleep(bootstrapSaved)
 	c.restartAgent()
 	if !r.bucket { // nor a schedule
 		s.run(c.box.Binary, "backup", "--to", backups, "--config", c.first().config())
