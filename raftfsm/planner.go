@@ -56,7 +56,7 @@ func (d *planner) sendOrder(o Order, again bool) *OrderView {
 	if o.Op == OpFollow && n.Report != nil && n.Report.Mysqld == MysqldRunning {
 		// The order was decided for these data, and an empty server may not simply replay the logs.
 		o.UUID = cmp.Or(o.UUID, n.Report.ServerUUID)
-		o.Unlogged = n.Report.noData() && d.primaryHasTables()
+		o.Unlogged = n.Report.noData() && d.primaryHasTables() && !d.beganReplay(n)
 	}
 	since := d.s.AuthIndex
 	if d.s.Phase != PhaseSettled {

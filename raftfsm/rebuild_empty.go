@@ -25,6 +25,15 @@ func (d *facts) primaryHasTables() bool {
 	return p != nil && p.HasTables
 }
 
+// beganReplay reports whether an earlier order has let a member receive transactions, and so has decided whether it is
+// compared. A delayed replica still looks empty then.
+func (d *facts) beganReplay(n *NodeView) bool {
+	m, _ := d.s.Member(n.ID)
+	r := n.Report
+	ownAccount := r.Replica != nil && r.Replica.User == m.ReplicationUser()
+	return ownAccount && !r.Received.IsEmpty()
+}
+
 // mustNotReplay reports whether a member is empty and would not get all data by replicating. Such a member is
 // cloned later instead. Before the cluster's first commit it is not known whether the primary's binary logs hold
 // all data, so the result is then true for every empty member.

@@ -321,3 +321,33 @@ func TestEmptyFollowerWaitsForItsCopy(t *testing.T) {
 		t.Errorf("it replays the logs during a promotion: %+v", d.out.Do)
 	}
 }
+
+// A delayed replica of a new cluster looks empty until its delay has passed, also when it is repointed or restarted.
+func TestReplayIsJudgedWhenItBegins(t *testing.T) {
+	own := Member{ID: "c"}.ReplicationUser()
+	for _, tc := range []struct {
+		name     string
+		received bool
+		user     string
+		compared bool
+	}{
+		{"it has received nothing", false, own, true},
+		{"someone else has set up its replication", true, "repl", true},
+		{"its account is unknown", true, "", true},
+		{"it has begun under an earlier order", true, own, false},
+	} {
+		s, v := replicated(t)
+		primary, empty := v.Nodes[0].Report, v.Nodes[2].Report
+		primary.HasTables = true
+		empty.Replica = &ReplicaReport{User: tc.user}
+		if tc.received {
+			empty.Received = primary.Executed
+		}
+		m, _ := s.Member("c")
+		d := newDecider(&s, &v)
+		d.replication.follow(&v.Nodes[0], &v.Nodes[2], m, false)
+		if len(d.out.Do) != 1 || d.out.Do[0].Op != OpFollow || d.out.Do[0].Unlogged != tc.compared {
+			t.Errorf("%s: want one order to follow, with a comparison: %t; got %+v", tc.name, tc.compared, d.out.Do)
+		}
+	}
+}
