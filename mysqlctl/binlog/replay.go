@@ -269,7 +269,7 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 	if err != nil {
 		return Copied{}, err
 	}
-	// Omit the closing Rotate event, because it names a file of the server that wrote the log.
+	// Omit the log's own Rotate event, because it names a file of the server that wrote the log.
 	for _, s := range append([]span{{0, r.head}}, spans...) {
 		for off := s.off; off < s.end && err == nil; off += copyStep {
 			if err = ctx.Err(); err == nil {
@@ -277,8 +277,25 @@ func CopyUntil(ctx context.Context, from, to string, have, before gtid.Set, unti
 			}
 		}
 	}
+	if err == nil {
+		err = endTimestamps(out, from)
+	}
 	return c, errors.Join(err, out.Close())
 }
+
+// endTimestamps ends the copy of a MySQL log with a Rotate event, at which a parallel applier waits for its workers and
+// forgets their logical timestamps. The next log may begin in the middle of another server's. If its timestamps were lower,
+// its transactions would seem to depend on nothing, and run in any order.
+func endTimestamps(out io.Writer, log string) error {
+	format, err := ReadFormat(log)
+	if err != nil || HasDomainGTIDs(format) {
+		return err
+	}
+	_, err = out.Write(rotateToNoFile(format))
+	return err
+}
+
+func rotateToNoFile(format []byte) []byte { return BuilderFor(format).Rotate("end.000001") }
 
 // WriteEnd creates a final relay log that holds only a format description (copied from the log named last) and
 // a Rotate event. This protects the earlier relay logs: MySQL 8.4 checks relay logs from the newest backwards
@@ -288,5 +305,5 @@ func WriteEnd(last, name string) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(name, slices.Concat(replication.BinLogFileHeader, format, BuilderFor(format).Rotate("end.000001")), 0o640)
+	return os.WriteFile(name, slices.Concat(replication.BinLogFileHeader, format, rotateToNoFile(format)), 0o640)
 }

@@ -43,8 +43,7 @@ func (f *memoryFilter) start(ctx context.Context) error {
 	return f.run(ctx, append(fl.Replay(relayName(1)), start...))
 }
 
-// resume restarts an applier that has stopped because of a MEMORY table, or that ran in parallel. Otherwise it returns
-// mysqlctl.ErrApplier.
+// resume restarts an applier that has stopped because of a MEMORY table. Otherwise it returns mysqlctl.ErrApplier.
 func (f *memoryFilter) resume(ctx context.Context) error {
 	if err := f.applier.Stop(ctx); err != nil { // it may still be stopping
 		return err
@@ -69,10 +68,6 @@ func (f *memoryFilter) resume(ctx context.Context) error {
 		}
 	case f.end.GTID != "" && st.Replica != nil && st.Replica.SQLError.Number == 0:
 		f.ignored, f.end = nil, flavor.RelayedTransaction{}
-	case !f.serial && fl.Has(flavor.KeepsRelayLog) && st.Replica != nil && st.Replica.SQLError.Number != 0:
-		// MySQL can begin a transaction before one that it depends on. It commits in order, so no later one is committed.
-		f.log.Warn("the parallel replay has failed: going on with one thread", "why", applierStopReason(st.Replica))
-		f.serial = true
 	default:
 		return fmt.Errorf("%w: %s", mysqlctl.ErrApplier, applierStopReason(st.Replica))
 	}
