@@ -57,6 +57,7 @@ func (d failoverPlanner) promoteFirstReady() {
 	if len(cands) == 0 || d.prepared(cands[0], required) {
 		return
 	}
+	cands, passedOver := d.withoutLastResorts(cands)
 	late := d.slow(cands[0], required)
 	for _, c := range cands[1:] {
 		// A candidate with a drawback is not considered while a better one will soon be ready.
@@ -86,7 +87,19 @@ func (d failoverPlanner) promoteFirstReady() {
 	if backlog != "" {
 		backlog = ": " + backlog
 	}
-	d.explain("epoch %d is closed; %s is applying its relay log%s", d.s.Epoch, cands[0].m.Name, backlog)
+	d.explain("epoch %d is closed; %s is applying its relay log%s%s", d.s.Epoch, cands[0].m.Name, backlog, passedOver)
+}
+
+// withoutLastResorts drops the candidates of last resort if a better one only needs time. The advice, which begins with
+// "; ", tells an operator who cannot wait how to promote one of them.
+func (d failoverPlanner) withoutLastResorts(cands []sealed) (rest []sealed, advice string) {
+	c, found := find(cands, d.isLastResort)
+	if !found || !cands[0].a.Running || d.isLastResort(cands[0]) {
+		return cands, ""
+	}
+	defect, _ := d.defect(c.m.ID, UsePromote)
+	advice = "; " + c.m.Name + " is passed over (" + defect.Code + "), unless you run: ha failover --to " + c.m.Name + " --allow-data-loss"
+	return slices.DeleteFunc(cands, d.isLastResort), advice
 }
 
 // quickerThanBest returns the next candidate that is not slow, or else the running one whose backlog is shorter than the best's.
@@ -124,6 +137,11 @@ func (d failoverPlanner) sealedSoFar() []sealed {
 func (d failoverPlanner) secondChoice(c sealed, required requirement) bool {
 	heldBack := delayed(d.v.Node(c.m.ID).Report) && !required.metBy(c.a.Executed)
 	return d.grade(c.m.ID, UsePromote) != fit || c.m.Maintained() || heldBack
+}
+
+// isLastResort reports whether c may be promoted only if no other member can be.
+func (d failoverPlanner) isLastResort(c sealed) bool {
+	return d.grade(c.m.ID, UsePromote) >= lastResort
 }
 
 // candidates returns the members that may be promoted, best first. If data loss was accepted, the best is the
@@ -192,7 +210,7 @@ func (d failoverPlanner) candidates(f []sealed, required requirement, lossy bool
 // compareCondition orders two candidates by their health and their role, which count before their positions.
 func (d failoverPlanner) compareCondition(a, b sealed, required requirement) int {
 	return cmp.Or(
-		trueFirst(d.grade(a.m.ID, UsePromote) < lastResort, d.grade(b.m.ID, UsePromote) < lastResort),
+		trueFirst(!d.isLastResort(a), !d.isLastResort(b)),
 		trueFirst(a.a.Running, b.a.Running),
 		trueFirst(!d.diskUnhealthy(a), !d.diskUnhealthy(b)),
 		trueFirst(!d.promotionFailed(a), !d.promotionFailed(b)),

@@ -70,11 +70,13 @@ func (s *State) ComparisonFailed(id NodeID) bool {
 }
 
 // MisleadsReaders reports whether a comparison has found other rows on a replica, and another replica can take its readers.
-// Only the ack set shows which replicas work. Without such a one, reads go on rather than fail.
-func (s *State) MisleadsReaders(id NodeID) bool {
-	return s.ComparisonFailed(id) && slices.ContainsFunc(s.DataMembers(), func(m Member) bool {
+// Only the ack set shows which replicas work. Without such a one, reads go on rather than fail. The state does not have the
+// result of every comparison, so r is the replica's report, or nil.
+func (s *State) MisleadsReaders(id NodeID, r *Report) bool {
+	differs := s.ComparisonFailed(id) || ReportsDifference(r) && !PartialCopy(s, r)
+	return differs && slices.ContainsFunc(s.DataMembers(), func(m Member) bool {
 		inService := s.IsAcker(m.ID) && !m.Leaving && !m.Maintained()
-		return inService && m.ID != s.Primary && !s.HasGap(m.ID)
+		return inService && m.ID != s.Primary && m.ID != id && !s.HasGap(m.ID)
 	})
 }
 

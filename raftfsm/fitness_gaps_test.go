@@ -280,6 +280,33 @@ func TestCrashedPrimaryComesBeforeALastResort(t *testing.T) {
 	t.Fatalf("no node is promoted: %s", Decide(p.m.State, p.v).Why)
 }
 
+// b may lack a row. c has all, but needs time to apply them.
+func TestSlowReplicaComesBeforeALastResort(t *testing.T) {
+	s, v := healthyThree(t)
+	s.Level = LevelCurrent
+	s.Ackers, s.K = []Acker{{Node: "b", ServerUUID: uuidB}}, 1
+	v.Nodes[0] = NodeView{ID: "a", Age: time.Hour}
+	last := v.Node("b").Report.Executed.Union(gtid.MustParse(s.PrimaryUUID + ":1-1000"))
+	v.Node("b").Report.Executed = last
+	v.Node("b").Report.Suspicion = "error 1062"
+	v.Node("c").Report.Problems = []Problem{{Code: coded.CodeDelay}}
+	p := &decisionLoop{T: t, m: Machine{State: s}, v: v, index: 100}
+	p.apply(Command{Kind: CmdRevoke, Epoch: s.Epoch})
+	for _, o := range Decide(p.m.State, p.v).Do {
+		if n := p.v.Node(o.To); n.Report != nil {
+			answer := &Answer{OK: true, Running: true, ServerUUID: n.Report.ServerUUID, Executed: n.Report.Executed, Received: last}
+			n.Orders = []OrderView{{Order: o, Age: time.Minute, Answer: answer}}
+		}
+	}
+	if d := Decide(p.m.State, p.v); len(d.Commit) > 0 || !strings.Contains(d.Why, "ha failover --to b --allow-data-loss") {
+		t.Fatalf("committed %+v: %s", d.Commit, d.Why)
+	}
+	p.m.State.Request = &Request{Kind: RequestFailover, Target: "b", AllowLoss: true}
+	if d := Decide(p.m.State, p.v); len(d.Commit) == 0 || d.Commit[0].Primary != "b" {
+		t.Errorf("the operator's choice is not promoted: %s", d.Why)
+	}
+}
+
 // A failover needs a successor that has the last commits, so a replica that lacks rows must not be
 // the only one to receive them. It acknowledges only while the others are too few.
 func TestReplicaThatLacksRowsAcknowledgesOnlyIfNeeded(t *testing.T) {
@@ -414,9 +441,22 @@ func TestReadersLeaveAReplicaThatAloneDiffers(t *testing.T) {
 		"it is not compared yet":    {[]Gap{{Node: "b", Kind: GapAhead, Load: 1}}, working, false},
 	} {
 		s := State{Primary: "a", Members: []Member{{ID: "a"}, {ID: "b"}, {ID: "c"}}, Gaps: tc.gaps, Ackers: tc.ackers}
-		if got := s.MisleadsReaders("b"); got != tc.want {
+		if got := s.MisleadsReaders("b", nil); got != tc.want {
 			t.Errorf("%s: %t", name, got)
 		}
+	}
+}
+
+// The state has no gap for a follower that has found its own difference.
+func TestFollowerThatDiffersMisleadsReaders(t *testing.T) {
+	s := State{Primary: "a", Members: []Member{{ID: "a"}, {ID: "b", Follower: true}, {ID: "c"}}, Ackers: []Acker{{Node: "c"}}}
+	r := &Report{Node: "b", Problems: []Problem{{Code: coded.CodeUnverified, Text: FirstDifference + "shop, orders"}}}
+	if !s.MisleadsReaders("b", r) {
+		t.Error("it keeps its readers")
+	}
+	r.Problems = append(r.Problems, Problem{Code: coded.CodeFilter})
+	if s.MisleadsReaders("b", r) {
+		t.Error("a filtered follower loses its readers")
 	}
 }
 

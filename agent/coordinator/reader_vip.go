@@ -16,7 +16,7 @@ func Reader(s *raftfsm.State, v *raftfsm.View) raftfsm.NodeID {
 	for _, m := range s.DataMembers() {
 		n := v.Node(m.ID)
 		held, configured := readerVIP(n.Report)
-		if !configured || !mayRead(s, n) || m.Leaving || m.Maintained() || s.MisleadsReaders(m.ID) {
+		if !configured || !mayRead(s, n) || m.Leaving || m.Maintained() || s.MisleadsReaders(m.ID, n.Report) {
 			continue
 		}
 		if held {

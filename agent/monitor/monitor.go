@@ -184,7 +184,7 @@ func dataNode(s *raftfsm.State, id raftfsm.NodeID, r *raftfsm.Report, open, repo
 	case !member:
 	case s.Primary != id:
 		out.Role = web.RoleReplica
-		out.Away = m.Leaving || m.Maintained() || api.RollingOf(s).Restarts(id) || s.MisleadsReaders(id)
+		out.Away = m.Leaving || m.Maintained() || api.RollingOf(s).Restarts(id) || s.MisleadsReaders(id, r)
 		out.Replicates = coordinator.Reads(s, id, r)
 		if c := r.Replica; c != nil {
 			// Keep an acker or a spare in service during a switchover, although its source changes temporarily.
