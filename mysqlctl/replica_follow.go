@@ -76,11 +76,32 @@ func (s *Replica) Follow(ctx context.Context, src Source, ack bool) error {
 		}
 	}
 	if !src.Probe && (err == nil || errors.Is(err, ErrNotConnected) && ctx.Err() == nil) { // apply what was received even if the source is unreachable
-		err = errors.Join(err, s.delay(ctx, &st), s.startApplying(ctx, st))
+		err = errors.Join(err, s.delayAndApply(ctx, st))
 	}
 	if err != nil {
 		return fmt.Errorf("follow %s:%d: %w", src.Host, src.Port, err)
 	}
+	return nil
+}
+
+// delayAndApply starts the applier once the channel has its delay, because what it applies too early cannot be undone.
+func (s *Replica) delayAndApply(ctx context.Context, st Status) error {
+	if err := s.delay(ctx, &st); err != nil {
+		return err
+	}
+	return s.startApplying(ctx, st)
+}
+
+// restoreDelay gives a new channel the delay of the one that was discarded, which an operator may have set by hand.
+func (s *Replica) restoreDelay(ctx context.Context) error {
+	delay := time.Duration(s.removedDelay.Load())
+	if delay == 0 {
+		return nil
+	}
+	if err := s.changeChannel(ctx, s.conn.flavor().SetDelay(delay)); err != nil {
+		return err
+	}
+	s.removedDelay.Store(0)
 	return nil
 }
 
@@ -197,6 +218,9 @@ func (s *Replica) followFirst(ctx context.Context, src Source, ack bool) error {
 		return err
 	}
 	if err := s.changeSource(ctx, s.conn.flavor().CreateChannel, src); err != nil {
+		return err
+	}
+	if err := s.restoreDelay(ctx); err != nil {
 		return err
 	}
 	if err := s.setAckFlag(ctx, ack); err != nil {

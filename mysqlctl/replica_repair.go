@@ -35,7 +35,7 @@ func (s *Replica) removeLoadFile(ctx context.Context, fl flavor.Flavor) error {
 }
 
 // DiscardReceived removes the channel, if any, with its unapplied transactions. The caller must know
-// that no client received OK for them.
+// that no client received OK for them. The next channel gets the same delay.
 func (s *Replica) DiscardReceived(ctx context.Context) error {
 	if _, err := s.SealReplica(ctx); err != nil && !errors.Is(err, binlog.ErrUnreadable) {
 		return err
@@ -44,6 +44,12 @@ func (s *Replica) DiscardReceived(ctx context.Context) error {
 		return err
 	}
 	return s.removeChannel(ctx)
+}
+
+// RemoveCopiedChannel removes the channel that came with a copy of another server, and does not keep its delay.
+func (s *Replica) RemoveCopiedChannel(ctx context.Context) error {
+	defer s.removedDelay.Store(0)
+	return s.DiscardReceived(ctx)
 }
 
 // discardUnreadable is DiscardReceived for a channel that the server cannot open. MariaDB does not list such a channel.
@@ -61,6 +67,13 @@ func (s *Replica) removeChannel(ctx context.Context) error {
 	}
 	if err := s.settlePosition(ctx); err != nil {
 		return err
+	}
+	st, err := s.monitor.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if st.Replica != nil && st.Replica.Delay != 0 {
+		s.removedDelay.Store(int64(st.Replica.Delay))
 	}
 	if err := s.changeChannel(ctx, s.conn.flavor().ResetReplica()); err != nil {
 		return fmt.Errorf("discard the relay log: %w", err)

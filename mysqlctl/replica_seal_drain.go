@@ -248,6 +248,7 @@ func (s *Replica) killApplier(ctx context.Context, fl flavor.Flavor) error {
 // ResetReplica removes the replication channels of a new primary that already accepts writes. It takes 30 ms.
 // If received transactions are not executed yet, it keeps the channels and returns ErrApplier.
 func (s *Replica) ResetReplica(ctx context.Context) error {
+	s.removedDelay.Store(0)
 	if _, err := s.SealReplica(ctx); err != nil {
 		return err
 	}

@@ -281,6 +281,32 @@ func TestDiscardReceivedDropsWhatIsNotApplied(t *testing.T) {
 	sameRows(t, p, r)
 }
 
+// A failover on MariaDB discards the channel of a delayed replica, which must not apply what it has held back.
+//
+//ha:run mysql=ci mariadb=ci mysql-9=release
+func TestDelayOutlivesADiscardedChannel(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, enough)
+	sameRows(t, p, r)
+	_, err := r.Replica.SealReplica(ctx)
+	must(t, err)
+	must(t, r.Replica.StopApplier(ctx))
+	r.Exec(r.Monitor.Flavor().SetDelay(time.Hour))
+	must(t, r.Replica.Follow(ctx, p.Source(), false))
+	must(t, p.Insert(ctx, "held back"))
+
+	must(t, r.Replica.DiscardReceived(ctx))
+	must(t, r.Replica.Follow(ctx, p.Source(), false))
+	if st := r.MustStatus(); st.Replica.Delay != time.Hour || st.Executed.Contains(p.MustStatus().Executed) {
+		t.Fatalf("the delay is %s, and the replica has executed %s", st.Replica.Delay, st.Executed)
+	}
+
+	must(t, r.Replica.RemoveCopiedChannel(ctx)) // the delay of a donor is not kept
+	must(t, r.Replica.Follow(ctx, p.Source(), false))
+	sameRows(t, p, r)
+}
+
 // A newer order or a crash can interrupt any step. Killing RESET REPLICA ALL or CHANGE REPLICATION SOURCE
 // used to leave a channel that only another RESET or a restart repaired.
 //

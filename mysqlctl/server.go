@@ -172,6 +172,8 @@ type Replica struct {
 	applied *applied.Checker
 
 	handshake handshakeGuard
+	// removedDelay is the replication delay of a channel that was discarded, until the next channel has it.
+	removedDelay atomic.Int64
 }
 
 // Binlogs lists, purges, replays and truncates the server's binary logs.

@@ -374,9 +374,18 @@ func (s *Server) ResetReplica(ctx context.Context) error {
 
 // DiscardReceived discards the unapplied transactions in both the relay logs and the agent's log.
 func (s *Server) DiscardReceived(ctx context.Context) error {
+	return s.discard(ctx, s.md.Replica.DiscardReceived)
+}
+
+// RemoveCopiedChannel removes the channel that came with a copy, and the transactions in the agent's log that the copy lacks.
+func (s *Server) RemoveCopiedChannel(ctx context.Context) error {
+	return s.discard(ctx, s.md.Replica.RemoveCopiedChannel)
+}
+
+func (s *Server) discard(ctx context.Context, removeChannel func(context.Context) error) error {
 	defer s.lock.acquire()()
 	s.leave()
-	if err := s.md.Replica.DiscardReceived(ctx); err != nil {
+	if err := removeChannel(ctx); err != nil {
 		return err
 	}
 	return s.dropLog(ctx)

@@ -63,6 +63,8 @@ func (r replica) DiscardReceived(ctx context.Context) error   { return r.s.Disca
 func (r replica) ResetReplica(ctx context.Context) error      { return r.s.ResetReplica(ctx) }
 func (r replica) Drain(ctx context.Context) (gtid.Set, error) { return r.s.Drain(ctx) }
 
+func (r replica) RemoveCopiedChannel(ctx context.Context) error { return r.s.RemoveCopiedChannel(ctx) }
+
 func (r replica) Follow(ctx context.Context, src mysqlctl.Source, ack bool) error {
 	return r.s.Follow(ctx, src, ack)
 }

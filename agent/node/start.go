@@ -128,7 +128,7 @@ func (n *Node) tryStart(ctx context.Context, copying bool) error {
 	if err == nil && uuid == "" {
 		// The data were just copied from a donor. The donor's replication channel came without its relay
 		// logs, so it can be neither started nor changed (error 1872) until it is reset.
-		err = n.md.Replica.DiscardReceived(ctx)
+		err = n.md.Replica.RemoveCopiedChannel(ctx)
 	}
 	return err
 }

@@ -172,6 +172,7 @@ type Replica interface {
 	EnforceOrder(ctx context.Context) error
 	OrderDomains(ctx context.Context) error
 	RelaxOrder(ctx context.Context) error
+	RemoveCopiedChannel(ctx context.Context) error
 	RemoveNoOps(ctx context.Context, errant gtid.Set) error
 	ResetReplica(ctx context.Context) error // removes the replication channel of a new primary
 	SealReplica(ctx context.Context) (mysqlctl.Position, error)

@@ -170,6 +170,9 @@ func (s *Server) ResetReplica(ctx context.Context) error {
 	})
 }
 
+// RemoveCopiedChannel is DiscardReceived, because this server has no replication delay.
+func (s *Server) RemoveCopiedChannel(ctx context.Context) error { return s.DiscardReceived(ctx) }
+
 // DiscardReceived removes the channel and its unapplied transactions.
 func (s *Server) DiscardReceived(ctx context.Context) error {
 	return s.change(ctx, "DiscardReceived", s.removeChannel)
