@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -34,6 +35,26 @@ func TestDoubtOutlivesTheCopyOfAReplica(t *testing.T) {
 			})
 		})
 	}
+}
+
+// mysqld keeps answering, with the same UUID, after its files and the marks among them are gone.
+func TestDoubtOutlivesADeletionUnderARunningServer(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		newDoubtWorld(b, 0)
+		if err := datadir.Distrust(b.md.Dir, "a crash"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		if err := errors.Join(os.RemoveAll(b.md.Dir), os.Mkdir(b.md.Dir, 0o700)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		b.mustOrder(rebuildOrder(1, 1))
+		r := b.ended(1)
+		if _, marked := datadir.ReadUnverified(b.md.Dir); !r.Done || !marked {
+			t.Errorf("the copy of a replica is marked: %t, after %+v", marked, r)
+		}
+	})
 }
 
 // The coordinator has old data kept if they differ from the primary's, because they may be the right ones.

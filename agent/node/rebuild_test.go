@@ -60,6 +60,9 @@ func (b *bench) data() string {
 
 func (b *bench) oldData() {
 	b.t.Helper()
+	if err := os.MkdirAll(filepath.Join(b.md.Dir, "mysql"), 0o750); err != nil {
+		b.t.Fatal(err)
+	}
 	for _, name := range []string{"ibdata1", "mysql.ibd"} {
 		if err := os.WriteFile(filepath.Join(b.md.Dir, name), []byte("old"), 0o600); err != nil {
 			b.t.Fatal(err)

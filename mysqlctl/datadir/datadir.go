@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"ha/internal/fsutil"
 	"ha/mysqlctl/ownschema"
 )
 
@@ -28,6 +29,9 @@ func Contents(dir string) ([]string, error) {
 	}
 	return names, err
 }
+
+// HasData reports whether dir holds a server's data. It is false if someone has emptied it, even under a running server.
+func HasData(dir string) bool { return fsutil.Exists(filepath.Join(dir, "mysql")) }
 
 // MakePublicDir creates a directory and its missing parents with mode 0755, regardless of the umask,
 // because mysqld often runs as a different user than the agent.

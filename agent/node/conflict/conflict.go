@@ -8,10 +8,8 @@ package conflict
 import (
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"time"
 
-	"ha/internal/fsutil"
 	"ha/internal/statefile"
 	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
@@ -83,7 +81,7 @@ func (w *Watcher) searchLog(mayBegin bool) error {
 			return err
 		}
 		return w.beginAtEnd()
-	case !found && mayBegin && w.hasData():
+	case !found && mayBegin && datadir.HasData(w.cfg.DataDir): // a file would keep an emptied directory from being filled
 		return w.beginAtEnd()
 	case !found:
 		return nil
@@ -105,9 +103,6 @@ func (w *Watcher) searchLog(mayBegin bool) error {
 	}
 	return nil
 }
-
-// hasData is false if someone has emptied the directory under a running server. A new file would keep it from being filled.
-func (w *Watcher) hasData() bool { return fsutil.Exists(filepath.Join(w.cfg.DataDir, "mysql")) }
 
 func describe(e process.ApplierError) string {
 	if e.Number == 0 {

@@ -85,7 +85,7 @@ func (d *Data) writeBinlog(t *txn) {
 func CloneFiles(dir string) error { return writeFiles(dir, "new") }
 
 func writeFiles(dir, content string) error {
-	if err := os.MkdirAll(dir, 0o750); err != nil {
+	if err := os.MkdirAll(filepath.Join(dir, "mysql"), 0o750); err != nil {
 		return err
 	}
 	return errors.Join(os.WriteFile(filepath.Join(dir, "ibdata1"), []byte(content), 0o640),

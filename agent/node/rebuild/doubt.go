@@ -43,7 +43,7 @@ func (rb *Rebuilder) ObserveMarks(uuid string) {
 	case server == deletedServer: // the poll may have begun before the deletion
 	case marked && server != uuid:
 		err = record.Write([]byte(uuid + "\n"))
-	case !marked && recorded && server == uuid:
+	case !marked && recorded && server == uuid && datadir.HasData(rb.place.DataDir):
 		err = os.Remove(record.String())
 	}
 	if err != nil {
