@@ -12,6 +12,11 @@ func isSuspect(r *Report) bool {
 	return r.Suspicion != "" || r.Replica != nil && r.Replica.MayShowDifference()
 }
 
+// InDoubt reports whether the state or a member's report, which may be nil, says that its rows may differ from its source's.
+func InDoubt(s *State, id NodeID, r *Report) bool {
+	return s.HasGap(id) || r != nil && isSuspect(r) || HasProblem(r, coded.CodeUnverified)
+}
+
 // SuspectAwaitsComparison reports whether a replica is suspected, and can be compared with the primary.
 func SuspectAwaitsComparison(s *State, r *Report) bool {
 	isReplica := r.Node != s.WithReceiverAsPrimary().Primary

@@ -32,7 +32,7 @@ type donor struct {
 // compared, which reads all of the primary's data too.
 func (d rebuildPlanner) donors(rec Member, req RebuildRequest) []donor {
 	last := rec.RebuildsFailed >= maxRebuildAttempts-1
-	wantsPrimary := d.inDoubt(rec.ID)
+	wantsPrimary := InDoubt(d.s, rec.ID, d.v.Node(rec.ID).Report)
 	hasWantedRole := func(c donor) bool { return (c.m.ID == d.s.Primary) == wantsPrimary }
 	var out []donor
 	for _, m := range d.s.DataMembers() {
@@ -73,12 +73,6 @@ func (d rebuildPlanner) donors(rec Member, req RebuildRequest) []donor {
 		)
 	})
 	return out
-}
-
-// inDoubt reports whether a member's rows may differ from the primary's.
-func (d rebuildPlanner) inDoubt(id NodeID) bool {
-	r := d.v.Node(id).Report
-	return d.s.HasGap(id) || r != nil && isSuspect(r) || HasProblem(r, coded.CodeUnverified)
 }
 
 // checkDonor returns why a donor is not compatible with a recipient.

@@ -14,6 +14,7 @@ import (
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
+	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/external"
 	"ha/raftfsm"
 )
@@ -63,6 +64,14 @@ func (c *cutoverCheck) addTo(done *api.Cutover) {
 }
 
 func addNote(done *api.Cutover, text string) { done.Note = strings.TrimSpace(done.Note + "\n" + text) }
+
+// skipComparison says that the data are not compared, and warns if there is a reason to compare them.
+func (c *cutoverCheck) skipComparison() {
+	c.plan = append(c.plan, "the data are not compared with those of "+c.address)
+	if suspicion, found := datadir.ReadSuspicion(c.Config.MySQL.DataDir); found {
+		c.warn("%s may not have the data of %s: %s", c.Config.Name, c.address, suspicion.Why)
+	}
+}
 
 // compareData compares this node's data with the external source's, and refuses unless they are equal.
 func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error {

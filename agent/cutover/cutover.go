@@ -183,7 +183,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 		return done, err
 	}
 	if ask.SkipVerify || ask.Off {
-		check.plan = append(check.plan, "the data are not compared with those of "+o.Address())
+		check.skipComparison()
 	} else if err := check.compareData(ctx, &s); err != nil { // the comparison has no timeout; it runs as long as a client is waiting
 		return done, err
 	}

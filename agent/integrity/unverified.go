@@ -211,13 +211,18 @@ func (svc *service) noteOpen(doubted bool, why string) error {
 // trustIfEqualToSource ends the doubt about the node that replicates from an external source, if a comparison that began
 // at the given time has found all its data equal to that source's.
 func (svc *service) trustIfEqualToSource(ctx context.Context, began time.Time, q api.AskVerify, result api.VerifyResult) {
-	mark, marked := datadir.ReadUnverified(svc.Config.MySQL.DataDir)
-	if !marked || !equalToSource(svc.Config.Name, q, result) {
+	dir := svc.Config.MySQL.DataDir
+	mark, marked := datadir.ReadUnverified(dir)
+	suspicion, suspected := datadir.ReadSuspicion(dir)
+	if !marked && !suspected || !equalToSource(svc.Config.Name, q, result) {
 		return
 	}
 	err := svc.purgeMismatched(ctx)
-	if err == nil && mark.Written.Before(began) {
-		err = datadir.Trust(svc.Config.MySQL.DataDir, mark)
+	if err == nil && marked && mark.Written.Before(began) {
+		err = datadir.Trust(dir, mark)
+	}
+	if err == nil && suspected && suspicion.Before(began) {
+		err = datadir.ForgetSuspicion(dir, suspicion)
 	}
 	if err != nil {
 		svc.Log.Warn("this node has its source's data, but stays unverified", "err", err)

@@ -171,12 +171,12 @@ func (b *statusBuilder) requireServer(c *claim, m raftfsm.Member, r *raftfsm.Rep
 	s := &b.State
 	c.require(!b.isRebuilding(m, r), "%s is being rebuilt", m.Name)
 	c.require(r.Mysqld == raftfsm.MysqldRunning && !r.Stopping && r.DecodedStartError() == nil, "mysqld of %s does not run", m.Name)
+	inDoubt := raftfsm.InDoubt(s, m.ID, r)
 	if m.ID == s.Primary {
+		c.require(b.external == nil || !inDoubt, "%s may not have the data of its source", m.Name)
 		return
 	}
-	suspected := r.Suspicion != "" && !raftfsm.PartialCopy(s, r)
-	unverified := raftfsm.HasProblem(r, coded.CodeUnverified) && !m.Follower && b.external == nil
-	differs := s.Outdated(m.ID) || s.HasGap(m.ID) || suspected || unverified
+	differs := s.Outdated(m.ID) || s.HasGap(m.ID) || inDoubt && !raftfsm.PartialCopy(s, r)
 	empty := raftfsm.NotProvisioned(s, b.View, m.ID).Code != ""
 	c.require(r.ReadOnly || r.SuperReadOnly, "%s is writable", m.Name)
 	c.require(!differs && !empty && b.errantOf(m).IsEmpty(), "%s does not have the primary's data", m.Name)

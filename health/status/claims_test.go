@@ -123,18 +123,47 @@ func TestMaintenanceHidesNoDifference(t *testing.T) {
 }
 
 func TestReplicaInDoubtIsNotOK(t *testing.T) {
-	for name, doubt := range map[string]func(*raftfsm.Report){
+	outsideAckSet := func(in *Input) {
+		in.State.Ackers = in.State.Ackers[:1]
+		in.Reports["a1"].Report.Attached = []string{uuid2}
+	}
+	follower := func(in *Input) {
+		outsideAckSet(in)
+		in.State.Members[2].Follower = true
+	}
+	external := func(in *Input) {
+		s := &in.State
+		s.External = &raftfsm.ExternalSource{Host: "db1", Port: 3306, Receiver: "a1"}
+		s.Primary, s.PrimaryUUID, s.Ackers, s.K = "", "", nil, 0
+		r := in.Reports["a1"].Report
+		r.ReadOnly, r.SuperReadOnly, r.SourceOn, r.WaitFor, r.LeaseEpoch = true, true, false, 0, 0
+		r.Replica = &raftfsm.ReplicaReport{SourceHost: "db1", SourcePort: 3306, IORunning: true, IOWanted: true, SQLRunning: true}
+	}
+	doubts := map[string]func(*raftfsm.Report){
 		"suspected":  func(r *raftfsm.Report) { r.Suspicion = "error 1062" },
 		"unverified": func(r *raftfsm.Report) { r.Problems = []raftfsm.Problem{{Code: coded.CodeUnverified}} },
+	}
+	for role, tc := range map[string]struct {
+		node  raftfsm.NodeID
+		setUp func(*Input)
+	}{
+		"replica":                 {"a3", outsideAckSet},
+		"follower":                {"a3", follower},
+		"receiver":                {"a1", external},
+		"replica of the receiver": {"a3", external},
 	} {
-		st := statusOf(func(in *Input) {
-			in.State.Ackers = in.State.Ackers[:1]
-			in.Reports["a1"].Report.Attached = []string{uuid2}
-			doubt(in.Reports["a3"].Report)
-		})
-		reported := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeUnverified })
-		if st.Health != api.HealthDegraded || !reported {
-			t.Errorf("%s: the health is %s, with the issues %+v", name, st.Health, st.Issues)
+		if st := statusOf(tc.setUp); st.Health != api.HealthOK {
+			t.Errorf("%s without a doubt: the health is %s, with the issues %+v", role, st.Health, st.Issues)
+		}
+		for name, doubt := range doubts {
+			st := statusOf(func(in *Input) {
+				tc.setUp(in)
+				doubt(in.Reports[tc.node].Report)
+			})
+			reported := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == coded.CodeUnverified })
+			if st.Health != api.HealthDegraded || !reported {
+				t.Errorf("%s %s: the health is %s, with the issues %+v", name, role, st.Health, st.Issues)
+			}
 		}
 	}
 }

@@ -389,6 +389,8 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 	if m.ID != b.State.Primary {
 		b.defectIssue(m, r)
 		b.replicaIssues(m, r)
+	} else if b.external != nil {
+		b.suspectedReceiverIssue(m, r)
 	}
 }
 

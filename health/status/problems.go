@@ -74,6 +74,16 @@ func (b *statusBuilder) defectIssue(m raftfsm.Member, r *raftfsm.Report) {
 	}
 }
 
+// suspectedReceiverIssue reports a doubt about the member that replicates from an external source. No agent can settle
+// it, because a comparison needs an account on that source.
+func (b *statusBuilder) suspectedReceiverIssue(m raftfsm.Member, r *raftfsm.Report) {
+	applierFailed := r.Replica != nil && r.Replica.SQLError != "" // that has its own issue
+	if r.Suspicion != "" && !applierFailed {
+		b.issue(api.Warning, coded.CodeUnverified, m.Name, "compare them: ha verify --data --user ACCOUNT --password-file FILE",
+			"%s may not have the data of %s: %s", m.Name, b.external.Address(), r.Suspicion)
+	}
+}
+
 // slowDiskIssue reports a primary whose commits wait for its disk.
 func (b *statusBuilder) slowDiskIssue() {
 	faster, slow := raftfsm.SlowPrimaryDisk(&b.State, b.View)

@@ -19,6 +19,9 @@ type Suspicion struct {
 	seen time.Time // when a reason was last seen
 }
 
+// Before reports whether all reasons were seen before t.
+func (s Suspicion) Before(t time.Time) bool { return s.seen.Before(t) }
+
 // Suspect records a reason. The text of an earlier one is kept.
 func Suspect(dir, why string, at time.Time) error {
 	changing.Lock()
