@@ -37,7 +37,7 @@ func (keptRelayLog) keepReceived(ctx context.Context, s *Replica) error {
 		return err
 	}
 	if a.Error.Number != 0 && a.Error.Class() != flavor.ApplierInterrupted { // see StopApplier and removeLoadFile
-		return fmt.Errorf("%w: %d %s", ErrApplier, a.Error.Number, a.Error.Text)
+		return retryApplier(ctx, s, a.Error)
 	}
 	if err := s.startApplier(ctx); err != nil {
 		return err
@@ -47,6 +47,21 @@ func (keptRelayLog) keepReceived(ctx context.Context, s *Replica) error {
 		return err
 	}
 	return fmt.Errorf("%w: %d %s", ErrApplier, a.Error.Number, a.Error.Text)
+}
+
+// applierRetryTime is how long a restarted applier is watched for a repetition of its error.
+const applierRetryTime = time.Second
+
+// retryApplier restarts an applier that has failed, because an operator may have repaired the cause. It succeeds only
+// if the relay log is then applied, so that the source is not changed just as the applier fails again.
+func retryApplier(ctx context.Context, s *Replica, failure flavor.ReplicaError) error {
+	limited, cancel := context.WithTimeout(ctx, applierRetryTime)
+	defer cancel()
+	_, err := s.Drain(limited)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		return fmt.Errorf("%w: %d %s; it has been restarted", ErrApplier, failure.Number, failure.Text)
+	}
+	return err
 }
 
 func (keptRelayLog) fetchesAgain(time.Duration) bool { return false }

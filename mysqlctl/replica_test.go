@@ -249,6 +249,36 @@ func TestFollowKeepsWhatWasReceivedWithBothThreadsStopped(t *testing.T) {
 	sameRows(t, p, r)
 }
 
+// An operator repairs the row after a failover, and leaves the restart of the applier to the agent.
+//
+//ha:run mysql=ci mariadb=ci mysql-9=release
+func TestFollowRepointsARepairedReplica(t *testing.T) {
+	nodes := mysqltest.Start(t, 3)
+	p, next, r := mysqltest.Primary(t, 0, nodes...), nodes[1], nodes[2]
+	ctx := mysqltest.Ctx(t, enough)
+	session, err := r.Root.Conn(ctx)
+	must(t, err)
+	defer session.Close()
+	unlogged := func(statement string) {
+		r.Exec("SET GLOBAL super_read_only = OFF")
+		for _, s := range []string{"SET sql_log_bin = 0", statement} {
+			_, err := session.ExecContext(ctx, s)
+			must(t, err)
+		}
+	}
+	sameRows(t, p, r)
+	unlogged("INSERT INTO app.t VALUES (1, 'in the way')")
+	must(t, p.Insert(ctx, "collides"))
+	r.AwaitApplierError()
+	sameRows(t, p, next)
+	mustBe(t, r.Replica.Follow(ctx, next.Source(), false), mysqlctl.ErrApplier)
+
+	unlogged("DELETE FROM app.t WHERE v = 'in the way'")
+	must(t, r.Replica.Follow(ctx, next.Source(), false))
+	must(t, p.Insert(ctx, "later"))
+	sameRows(t, p, r)
+}
+
 // The replication threads use the global value, whoever set it.
 func TestFollowWithTransactionReadOnly(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
