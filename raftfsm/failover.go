@@ -92,7 +92,11 @@ func (d failoverPlanner) closeEpoch() {
 		d.recheck(time.Second)
 		return
 	}
+	betterOneApplies := false
 	for _, c := range cands {
+		if betterOneApplies && d.isLastResort(c) {
+			continue
+		}
 		if wait := d.restartDelay(c.m.ID) - d.v.PhaseAge; wait > 0 {
 			d.explainFor(c.m.ID, "keeps crashing; it will be restarted in %s", wait)
 			d.recheck(wait)
@@ -112,7 +116,8 @@ func (d failoverPlanner) closeEpoch() {
 		case prepareWaiting:
 			d.explain("epoch %d is closed; %s is applying its relay log", d.s.Epoch, c.m.Name)
 			return
-		case prepareFailed: // try the next candidate, if any
+		case prepareFailed: // try the next candidate, if any. An order also fails if a backlog outlasts it.
+			betterOneApplies = betterOneApplies || !d.isLastResort(c) && d.stillApplies(c)
 		}
 	}
 	d.explain("epoch %d is closed, but no candidate could be prepared: %s", d.s.Epoch, d.prepareError(cands))

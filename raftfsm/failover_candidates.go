@@ -144,6 +144,16 @@ func (d failoverPlanner) isLastResort(c sealed) bool {
 	return d.grade(c.m.ID, UsePromote) >= lastResort
 }
 
+// stillApplies reports whether c's applier runs and has transactions left.
+func (d failoverPlanner) stillApplies(c sealed) bool {
+	n := d.v.Node(c.m.ID)
+	if !d.running(n) || d.hangs(n) || n.Report.Replica == nil {
+		return false
+	}
+	r := n.Report
+	return r.Replica.SQLRunning && !r.applierFailed() && !r.Executed.Contains(r.Received)
+}
+
 // candidates returns the members that may be promoted, best first. If data loss was accepted, the best is the
 // one with the most transactions, whether or not it runs. A member whose applier stopped with an error comes
 // last but stays in the list, because the error may go away or be repaired.

@@ -301,6 +301,21 @@ func TestSlowReplicaComesBeforeALastResort(t *testing.T) {
 	if d := Decide(p.m.State, p.v); len(d.Commit) > 0 || !strings.Contains(d.Why, "ha failover --to b --allow-data-loss") {
 		t.Fatalf("committed %+v: %s", d.Commit, d.Why)
 	}
+	c := p.v.Node("c")
+	for _, o := range Decide(p.m.State, p.v).Do {
+		if o.To == "c" && o.Op == OpPrepare { // the order times out
+			c.Orders = append(c.Orders, OrderView{Order: o, Failed: 1})
+		}
+	}
+	c.Report.Received = last
+	if d := Decide(p.m.State, p.v); len(c.Orders) != 2 || len(d.Commit) > 0 {
+		t.Fatalf("after the orders %+v, committed %+v", c.Orders, d.Commit)
+	}
+	c.Report.Replica.SQLRunning = false
+	if d := Decide(p.m.State, p.v); len(d.Commit) == 0 || d.Commit[0].Primary != "b" {
+		t.Errorf("the failover waits for an applier that has stopped: %s", d.Why)
+	}
+	c.Report.Replica.SQLRunning = true
 	p.m.State.Request = &Request{Kind: RequestFailover, Target: "b", AllowLoss: true}
 	if d := Decide(p.m.State, p.v); len(d.Commit) == 0 || d.Commit[0].Primary != "b" {
 		t.Errorf("the operator's choice is not promoted: %s", d.Why)
