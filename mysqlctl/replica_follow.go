@@ -3,6 +3,7 @@
 package mysqlctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,16 +106,20 @@ func (s *Replica) restoreDelay(ctx context.Context) error {
 	return nil
 }
 
-// delay sets the configured replication delay if the channel lacks it, as it does when it is new or after a clone.
+// delay sets the replication delay if the channel lacks it, as it does when it is new or after a clone. Without a configured
+// delay, it sets that of a discarded channel, in case restoreDelay was interrupted.
 func (s *Replica) delay(ctx context.Context, st *Status) error {
-	if s.cfg.Delay == 0 || st.Replica != nil && st.Replica.Delay == s.cfg.Delay {
+	wanted := cmp.Or(s.cfg.Delay, time.Duration(s.removedDelay.Load()))
+	if wanted == 0 || st.Replica != nil && st.Replica.Delay == wanted {
+		s.removedDelay.Store(0)
 		return nil
 	}
 	fl := s.conn.flavor()
 	stop := relayPolicyOf(fl).stopForDelay()
-	if err := s.changeChannel(ctx, fl.StopReplica(stop), fl.SetDelay(s.cfg.Delay)); err != nil {
+	if err := s.changeChannel(ctx, fl.StopReplica(stop), fl.SetDelay(wanted)); err != nil {
 		return err
 	}
+	s.removedDelay.Store(0)
 	if st.Replica != nil {
 		st.Replica.SQLState = "No"
 	}

@@ -317,15 +317,25 @@ func TestDiscardReceivedDropsWhatIsNotApplied(t *testing.T) {
 func TestDelayOutlivesADiscardedChannel(t *testing.T) {
 	nodes := mysqltest.Start(t, 2)
 	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
-	ctx := mysqltest.Ctx(t, enough)
+	ctx := mysqltest.Ctx(t, 2*time.Minute)
 	sameRows(t, p, r)
 	_, err := r.Replica.SealReplica(ctx)
 	must(t, err)
 	must(t, r.Replica.StopApplier(ctx))
 	r.Exec(r.Monitor.Flavor().SetDelay(time.Hour))
 	must(t, r.Replica.Follow(ctx, p.Source(), false))
-	must(t, p.Insert(ctx, "held back"))
+	for i := range 40 { // a newer order can interrupt any step
+		must(t, r.Replica.DiscardReceived(ctx))
+		short, cancel := context.WithTimeout(ctx, time.Duration(i)*400*time.Microsecond)
+		_ = r.Replica.Follow(short, p.Source(), false)
+		cancel()
+		must(t, r.Replica.Follow(ctx, p.Source(), false))
+		if delay := r.MustStatus().Replica.Delay; delay != time.Hour {
+			t.Fatalf("in round %d, the delay is %s", i, delay)
+		}
+	}
 
+	must(t, p.Insert(ctx, "held back"))
 	must(t, r.Replica.DiscardReceived(ctx))
 	must(t, r.Replica.Follow(ctx, p.Source(), false))
 	if st := r.MustStatus(); st.Replica.Delay != time.Hour || st.Executed.Contains(p.MustStatus().Executed) {
