@@ -45,10 +45,14 @@ func TestDoubtOutlivesADeletionUnderARunningServer(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
-		if err := errors.Join(os.RemoveAll(b.md.Dir), os.Mkdir(b.md.Dir, 0o700)); err != nil {
+		if err := os.Remove(statefile.Unverified.In(b.md.Dir).String()); err != nil { // rm gets to the mark first
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
+		if err := errors.Join(os.RemoveAll(b.md.Dir), os.Mkdir(b.md.Dir, 0o700)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Minute)
 		b.mustOrder(rebuildOrder(1, 1))
 		r := b.ended(1)
 		if _, marked := datadir.ReadUnverified(b.md.Dir); !r.Done || !marked {
@@ -195,7 +199,7 @@ func (w *doubtWorld) changeDoubt() {
 	if err != nil {
 		w.b.t.Fatal(err)
 	}
-	time.Sleep(5 * time.Second)
+	time.Sleep(90 * time.Second)
 	if w.random.IntN(3) == 0 {
 		w.emptyByHand()
 	}

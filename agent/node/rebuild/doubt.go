@@ -32,24 +32,32 @@ func (rb *Rebuilder) isMarked() bool {
 }
 
 // ObserveMarks is called with the server's UUID after each poll. An operator who empties the data directory removes its
-// marks too, so the agent's own directory records them until the same server is seen without one.
+// marks too, so the agent's own directory records them until the same server is seen without one for
+// deletionTime.
 func (rb *Rebuilder) ObserveMarks(uuid string) {
 	rb.recording.Lock()
 	defer rb.recording.Unlock()
 	record := rb.doubtedData()
 	server, recorded := record.Mark()
 	var err error
-	switch marked := rb.isMarked(); {
+	marked := rb.isMarked()
+	if marked || rb.lastDoubted.IsZero() || !datadir.HasData(rb.place.DataDir) {
+		rb.lastDoubted = time.Now()
+	}
+	switch {
 	case server == deletedServer: // the poll may have begun before the deletion
 	case marked && server != uuid:
 		err = record.Write([]byte(uuid + "\n"))
-	case !marked && recorded && server == uuid && datadir.HasData(rb.place.DataDir):
+	case recorded && server == uuid && time.Since(rb.lastDoubted) > deletionTime:
 		err = os.Remove(record.String())
 	}
 	if err != nil {
 		rb.log.Debug("cannot record whether the data are in doubt", "err", err) // the next poll tries again
 	}
 }
+
+// deletionTime is how long an operator's rm may take from the marks to the rest of the data.
+const deletionTime = time.Minute
 
 // deletedServer takes the place of the UUID in statefile.DoubtedData once a rebuild has deleted the data.
 const deletedServer = "deleted"
