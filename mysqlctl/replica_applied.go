@@ -180,6 +180,12 @@ func (s checkedServer) Distrust(why string) error {
 	return s.monitor.files.markMisapplied(datadir.Other, why)
 }
 
+func (s checkedServer) NoteSkip(how string) error {
+	s.log.Warn("this server's data must be compared with the primary's", "why", skippedByHand+how)
+	_, err := datadir.MarkUnverified(s.cfg.DataDir, datadir.Skipped, skippedByHand+how)
+	return err
+}
+
 func (s checkedServer) LacksPrimaryKey(ctx context.Context, schema, table string) (lacks bool, err error) {
 	const ofTable = " WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ?"
 	const query = "SELECT EXISTS (SELECT 1 FROM information_schema.TABLES" + ofTable + ")" +

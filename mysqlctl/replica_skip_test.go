@@ -11,6 +11,7 @@ import (
 
 	"ha/internal/statefile"
 	"ha/mysqlctl/datadir"
+	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
 )
 
@@ -230,5 +231,45 @@ func TestSkipIsFoundAfterRotation(t *testing.T) {
 				t.Errorf("%s, round %d: the data are marked with %q", c.script, j, why)
 			}
 		}
+	}
+}
+
+// MySQL's way to skip a transaction. The primary commits such transactions too, for its replicas' no-ops.
+//
+//ha:run mysql=test mysql-8.0=long mysql-9=release
+func TestEmptyTransactionByHandMarksTheData(t *testing.T) {
+	if mysqltest.OnMariaDB(t) {
+		t.Skip("MariaDB has no gtid_next")
+	}
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, enough)
+	must(t, p.Binlogs.FillGaps(ctx, gtid.MustParse("aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa:1")))
+	must(t, p.Insert(ctx, "applied"))
+	sameRows(t, p, r)
+	if checkApplied(t, p) || checkApplied(t, r) {
+		t.Fatal("an empty transaction of the primary counts as a skip")
+	}
+
+	must(t, r.Replica.StopApplier(ctx))
+	must(t, p.Insert(ctx, "skipped"))
+	session, err := r.Root.Conn(ctx)
+	must(t, err)
+	defer session.Close()
+	skipped := p.MustStatus().Executed.Minus(r.MustStatus().Executed).String()
+	for _, statement := range []string{"SET gtid_next = '" + skipped + "'", "BEGIN", "COMMIT", "SET gtid_next = AUTOMATIC"} {
+		_, err := session.ExecContext(ctx, statement)
+		must(t, err)
+	}
+	if !checkApplied(t, r) {
+		t.Fatal("the skip is not noticed")
+	}
+	mark, _ := datadir.ReadUnverified(r.Config.DataDir)
+	if !mark.Has(datadir.Skipped) || !strings.Contains(mark.String(), skipped) {
+		t.Errorf("the mark is %s", mark)
+	}
+	must(t, datadir.Trust(r.Config.DataDir, mark))
+	if checkApplied(t, r) {
+		t.Error("the skip counts again after a comparison")
 	}
 }

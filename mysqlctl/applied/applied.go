@@ -11,6 +11,7 @@
 //   - The applier has stopped, and the end of the log differs from the relay log.
 //
 // On both flavors, DDL can also give other rows without any trace in the GTIDs. Unless it is known to be repeatable, the rows are compared.
+// They are also compared after someone has made a MySQL replica skip a transaction, by committing an empty one with its GTID.
 package applied
 
 import (
@@ -34,6 +35,8 @@ type Server interface {
 	LacksPrimaryKey(ctx context.Context, schema, table string) (bool, error)
 	// Distrust has the server's data compared with the primary's.
 	Distrust(why string) error
+	// NoteSkip does so because someone has made the server skip a transaction. how says what they have done.
+	NoteSkip(how string) error
 }
 
 // Checker checks one server. Its methods may be called from several goroutines.

@@ -37,6 +37,8 @@ func (s *fakeServer) WithBinaryLogs(_ context.Context, read func([]string) error
 
 func (*fakeServer) LacksPrimaryKey(context.Context, string, string) (bool, error) { return false, nil }
 
+func (s *fakeServer) NoteSkip(how string) error { return s.Distrust(how) }
+
 func (s *fakeServer) Distrust(why string) error {
 	s.doubts = append(s.doubts, why)
 	return nil

@@ -66,6 +66,8 @@ func (c *Checker) judgeFindings(a flavor.ApplierStatus) error {
 		return c.server.Distrust(Recomputed(found.recomputed))
 	case found.unreadable != "":
 		return c.server.Distrust("its binary log cannot be checked: " + found.unreadable)
+	case found.skipped != "":
+		return c.server.NoteSkip("committed an empty transaction as " + found.skipped)
 	case c.mayHaveReordered(a):
 		return c.server.Distrust("its parallel applier may have applied several GTID domains in another order than the primary")
 	}

@@ -19,6 +19,7 @@ type findings struct {
 	last         gtid.DomainGTID
 	reused       string // the first GTID that was logged twice
 	recomputed   string // a statement that may have given other rows than on the primary
+	skipped      string // a transaction that a client has committed as an empty one
 	counters     bool   // see logScan.counters
 	mixesDomains bool
 	unreadable   string
@@ -31,7 +32,7 @@ type logScan struct {
 	damaged  bool // the rest of the current log cannot be read
 	previous gtid.DomainGTID
 	found    findings
-	// reported has the recomputed statements, so that a second scan of a file does not report that again.
+	// reported has the recomputed statements and the skipped transactions, so that a second scan of a file does not report that again.
 	reported gtid.Set
 	// counters await a look at their tables. examined has all that were put there.
 	counters []binlog.Counter
@@ -82,6 +83,13 @@ func (s *logScan) read(path string) error {
 		}
 		s.report(tx)
 	}
+	for _, tx := range s.gtids.Emptied {
+		if !s.reported.Has(tx.UUID, tx.Tag, tx.Number) {
+			s.found.skipped = tx.String()
+			s.reported = s.reported.Union(tx.GTID())
+		}
+	}
+	s.gtids.Emptied = nil
 	for _, c := range s.gtids.Counters {
 		if !s.reported.Union(s.examined).Has(c.Tx.UUID, c.Tx.Tag, c.Tx.Number) {
 			s.counters = append(s.counters, c)

@@ -20,10 +20,13 @@ type GTIDScanner struct {
 	// Counters holds those that do so if their table has no primary key. One moves to Recomputed if a later statement adds
 	// that key. To follow them into the next log, copy them to its scanner.
 	Counters []Counter
+	// Emptied holds the empty transactions that a client of this MySQL server has committed, which is how one is skipped.
+	Emptied []TxHeader
 
 	offset      int64
 	current     *domainStart         // nil on MySQL
 	begun       event                // MySQL's last GTID event
+	afterBegin  int64                // the offset after its BEGIN
 	knowsFormat bool                 // the reader of this scan has read the format description
 	last        map[[2]uint32]uint64 // the last number of each domain and server_id
 }
@@ -91,7 +94,8 @@ func (s *GTIDScanner) readStatement(r *binlogReader, e event) error {
 	if s.current != nil {
 		mayBeDDL = s.current.flags&flagDDL != 0
 	}
-	if !mayBeDDL {
+	mayBeEmpty := s.current == nil && e.off == s.afterBegin
+	if !mayBeDDL && !mayBeEmpty {
 		return nil
 	}
 	if !s.knowsFormat {
@@ -104,8 +108,17 @@ func (s *GTIDScanner) readStatement(r *binlogReader, e event) error {
 	if err != nil {
 		return err
 	}
-	whole := int64(len(raw)) == e.size
-	if whole && e.kind == replication.QUERY_EVENT && shortQuery(raw, r.checksums) == "BEGIN" {
+	var short string
+	if whole := int64(len(raw)) == e.size; whole && e.kind == replication.QUERY_EVENT {
+		short = shortQuery(raw, r.checksums)
+	}
+	switch {
+	case short == "BEGIN":
+		s.afterBegin = e.end()
+		return nil
+	case mayBeEmpty && short == "COMMIT":
+		return s.noteEmpty(r)
+	case !mayBeDDL:
 		return nil
 	}
 	parsed, err := r.parse(e)
@@ -116,6 +129,20 @@ func (s *GTIDScanner) readStatement(r *binlogReader, e event) error {
 	tx, err := s.header(r)
 	if err == nil {
 		s.examine(*tx, query)
+	}
+	return err
+}
+
+// noteEmpty records the current transaction, which is empty, unless the applier has logged it. The applier keeps the commit
+// time of the source.
+func (s *GTIDScanner) noteEmpty(r *binlogReader) error {
+	parsed, err := r.parse(s.begun)
+	if err != nil {
+		return err
+	}
+	g, err := gtidOf(parsed)
+	if err == nil && g.OriginalCommitTimestamp == g.ImmediateCommitTimestamp {
+		s.Emptied = append(s.Emptied, TxHeader{UUID: uuidText(g.SID), Tag: g.Tag.String(), Number: uint64(g.GNO)})
 	}
 	return err
 }
