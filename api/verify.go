@@ -20,7 +20,8 @@ type AskVerify struct {
 	User     string `json:"user,omitempty"`
 	Password string `json:"password,omitempty"`
 	// Suspect is the ID of a member that probably differs. The primary doubts it until it is compared, even if this
-	// comparison fails. It is ignored before level 5.
+	// comparison fails. It is ignored before level 5. With an external source, only the member that is asked can be
+	// named. It then doubts its own data.
 	Suspect string `json:"suspect,omitempty"`
 }
 

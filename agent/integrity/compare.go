@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -52,7 +51,15 @@ func (cp *Comparer) handler(w *Watcher, done func(context.Context, time.Time, ap
 		began := time.Now()
 		if w != nil && q.Suspect != "" {
 			s := cp.Cluster.CachedState()
-			w.suspectReplica(&s, raftfsm.NodeID(q.Suspect))
+			if err := w.takeSuspicion(&s, raftfsm.NodeID(q.Suspect)); err != nil {
+				e := coded.From(err)
+				send(api.VerifyNote{Error: &e})
+				return
+			}
+			if s.External != nil && s.External.Receiver != cp.ID { // it asks the receiver for a comparison by itself
+				send(api.VerifyNote{Result: &api.VerifyResult{}})
+				return
+			}
 		}
 		var c Comparison
 		if w != nil {
@@ -202,12 +209,10 @@ func recordComparison(c Comparison, s *raftfsm.State, q api.AskVerify, result ap
 	for _, name := range result.Nodes {
 		m, _ := s.MemberByName(name)
 		of := func(d api.Difference) bool { return d.Node == name }
-		// Ignore differences in MEMORY tables, because they can be reloaded without a rebuild.
-		i := slices.IndexFunc(result.Differences, func(d api.Difference) bool { return of(d) && !strings.EqualFold(d.Engine, "MEMORY") })
-		switch {
-		case s.External != nil, m.Follower && i >= 0: // a follower may lack rows on purpose
-		case i >= 0:
-			c.Found(s, m.ID, result.Differences[i].Schema+", "+result.Differences[i].Object)
+		switch d, differs := lastingDifference(result, name); {
+		case s.External != nil, m.Follower && differs: // a follower may lack rows on purpose
+		case differs:
+			c.Found(s, m.ID, d.Schema+", "+d.Object)
 		case len(q.Tables) == 0 && !slices.ContainsFunc(result.Open, of):
 			c.Found(s, m.ID, "")
 		}

@@ -86,7 +86,7 @@ func (svc *service) Problems() (out []raftfsm.Problem) {
 
 // Routes replaces the route for `ha verify --data` with one that also records which members differ from the primary.
 func (svc *service) Routes(mux *http.ServeMux) {
-	mux.HandleFunc("POST "+api.PathVerify, svc.comparer.handler(svc.watcher, svc.trustIfEqualToSource))
+	mux.HandleFunc("POST "+api.PathVerify, svc.comparer.handler(svc.watcher, svc.recordExternalComparison))
 }
 
 // FillReport adds the watcher's findings. While members differ, it rules out a rebuild from the binary logs.

@@ -26,3 +26,24 @@ func TestPromotionPassesASuspicionToTheReplicas(t *testing.T) {
 		}
 	}
 }
+
+func TestSuspicionFollowsTheRoleOfTheReceiver(t *testing.T) {
+	former, next := watcherOf(t, "a"), watcherOf(t, "b")
+	former.cfg.DataDir, next.cfg.DataDir = t.TempDir(), t.TempDir()
+	const why = "its replication had stopped"
+	if err := datadir.Suspect(former.cfg.DataDir, why, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	for _, receiver := range []raftfsm.NodeID{"b", "a"} {
+		former.noteExternalSuspicion(&raftfsm.State{External: &raftfsm.ExternalSource{Receiver: receiver}})
+		if s, _ := datadir.ReadSuspicion(former.cfg.DataDir); s.External != (receiver == "a") || s.Why != why {
+			t.Errorf("with the receiver %s, the suspicion is %+v", receiver, s)
+		}
+	}
+	if err := next.takeSuspicion(&raftfsm.State{External: &raftfsm.ExternalSource{Receiver: "b"}}, "b"); err != nil {
+		t.Fatal(err)
+	}
+	if s, found := datadir.ReadSuspicion(next.cfg.DataDir); !found || !s.External {
+		t.Errorf("the next receiver has the suspicion %+v", s)
+	}
+}

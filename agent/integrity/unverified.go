@@ -5,7 +5,6 @@ package integrity
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -111,7 +110,7 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 		_ = datadir.Trust(dir, mark) // the next round tries again
 		return verifyEvery
 	case s.Primary == svc.ID: // this node replicates from an external source, so there is no primary to compare with
-		_ = datadir.Withdraw(dir, datadir.Skipped) // as after a filter, `ha cutover` compares the data with that source
+		_ = suspectForSkips(dir, mark) // the next round tries again
 		return verifyEvery
 	case !ok || !replicates:
 		return verifyEvery
@@ -133,6 +132,9 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 	ask := api.AskVerify{Nodes: []string{string(svc.ID)}}
 	if !doubted {
 		ask.Share = backgroundShare
+	}
+	if suspicion.External && svc.Cluster.CachedState().External != nil {
+		ask.Suspect = string(p.ID) // only the receiver can be compared with the source
 	}
 	svc.Log.Info("comparing the data of this node with the primary's", "primary", p.Name)
 	began := time.Now()
@@ -191,8 +193,12 @@ func (svc *service) lastDonor() raftfsm.NodeID {
 	return ""
 }
 
+func describeDifference(d api.Difference) string {
+	return strings.TrimSpace(raftfsm.FirstDifference+d.Schema+", "+d.Object+" "+d.Range) + ": " + d.Text
+}
+
 func (svc *service) noteDifference(d api.Difference) error {
-	text := strings.TrimSpace(raftfsm.FirstDifference+d.Schema+", "+d.Object+" "+d.Range) + ": " + d.Text
+	text := describeDifference(d)
 	svc.Log.Warn("cannot verify this node's data against the primary", "why", text)
 	return datadir.NoteDifference(svc.Config.MySQL.DataDir, text)
 }
@@ -206,32 +212,4 @@ func (svc *service) noteOpen(doubted bool, why string) error {
 	suspicion, _ := datadir.ReadSuspicion(svc.Config.MySQL.DataDir)
 	svc.leftOpen.Store(&openResult{suspicion, why})
 	return datadir.NoteOpen(svc.Config.MySQL.DataDir, why)
-}
-
-// trustIfEqualToSource ends the doubt about the node that replicates from an external source, if a comparison that began
-// at the given time has found all its data equal to that source's.
-func (svc *service) trustIfEqualToSource(ctx context.Context, began time.Time, q api.AskVerify, result api.VerifyResult) {
-	dir := svc.Config.MySQL.DataDir
-	mark, marked := datadir.ReadUnverified(dir)
-	suspicion, suspected := datadir.ReadSuspicion(dir)
-	if !marked && !suspected || !equalToSource(svc.Config.Name, q, result) {
-		return
-	}
-	err := svc.purgeMismatched(ctx)
-	if err == nil && marked && mark.Written.Before(began) {
-		err = datadir.Trust(dir, mark)
-	}
-	if err == nil && suspected && suspicion.Before(began) {
-		err = datadir.ForgetSuspicion(dir, suspicion)
-	}
-	if err != nil {
-		svc.Log.Warn("this node has its source's data, but stays unverified", "err", err)
-	}
-}
-
-// equalToSource reports whether the node that has run a comparison was itself compared, in full and without a finding.
-func equalToSource(name string, q api.AskVerify, result api.VerifyResult) bool {
-	ofNode := func(d api.Difference) bool { return d.Node == name }
-	compared := q.Outside && len(q.Tables) == 0 && slices.Contains(result.Nodes, name)
-	return compared && !slices.ContainsFunc(result.Differences, ofNode) && !slices.ContainsFunc(result.Open, ofNode)
 }

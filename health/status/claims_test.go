@@ -2,6 +2,7 @@ package status
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -165,5 +166,17 @@ func TestReplicaInDoubtIsNotOK(t *testing.T) {
 				t.Errorf("%s %s: the health is %s, with the issues %+v", name, role, st.Health, st.Issues)
 			}
 		}
+	}
+}
+
+// With its receiver stopped, a server discards its relay log when the delay is changed.
+func TestNoAdviceToLiftADelayInAFailover(t *testing.T) {
+	st := statusOf(func(in *Input) {
+		in.State.Phase = raftfsm.PhaseRevoke
+		in.Reports["a3"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeDelay}}
+	})
+	warns := func(i api.Issue) bool { return i.Code == coded.CodeDelay && strings.HasPrefix(i.Next, "do not change") }
+	if !slices.ContainsFunc(st.Issues, warns) {
+		t.Errorf("the issues are %+v", st.Issues)
 	}
 }

@@ -38,7 +38,11 @@ func (b *statusBuilder) externalSourceIssues() {
 	b.issue(api.Info, coded.CodeFollows, "", "when the cluster has caught up with the source, run: ha cutover",
 		"all nodes are read-only and replicate from %s, which accepts the writes", f.Address)
 	if f.LagSeconds == nil {
-		b.issue(api.Critical, coded.CodeNotReceived, f.Receiver, "check that the source is running and that "+f.Receiver+" can reach it",
+		next := "check that the source is running and that " + f.Receiver + " can reach it"
+		if r := b.report; r != nil && r.Replica != nil && r.Replica.SQLError != "" {
+			next = "repair the cause of the error on " + f.Receiver + ", and do not skip the transaction; its agent restarts replication"
+		}
+		b.issue(api.Critical, coded.CodeNotReceived, f.Receiver, next,
 			"%s is not receiving transactions from the external source %s: %s", f.Receiver, f.Address, f.Why)
 	}
 }

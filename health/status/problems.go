@@ -61,6 +61,9 @@ func (b *statusBuilder) problemIssues(m raftfsm.Member, r *raftfsm.Report) {
 		b.issue(api.Warning, coded.CodeOverloaded, m.Name, "", "the host of %s is overloaded, and gets %d times the usual time to answer", m.Name, r.Slowdown)
 	}
 	for _, p := range b.problemsOf(m) {
+		if p.Code == coded.CodeDelay && b.State.Phase == raftfsm.PhaseRevoke {
+			p.Next = "do not change the delay until there is a primary: mysqld would discard the transactions that it holds back"
+		}
 		b.issue(ProblemSeverity(p.Code), p.Code, m.Name, p.Next, "%s: %s", m.Name, cmp.Or(p.Text, "its agent reports "+p.Code))
 	}
 }
@@ -79,7 +82,7 @@ func (b *statusBuilder) defectIssue(m raftfsm.Member, r *raftfsm.Report) {
 func (b *statusBuilder) suspectedReceiverIssue(m raftfsm.Member, r *raftfsm.Report) {
 	applierFailed := r.Replica != nil && r.Replica.SQLError != "" // that has its own issue
 	if r.Suspicion != "" && !applierFailed {
-		b.issue(api.Warning, coded.CodeUnverified, m.Name, "compare them: ha verify --data --user ACCOUNT --password-file FILE",
+		b.issue(api.Warning, coded.CodeUnverified, m.Name, "compare them, and again after a repair: ha verify --data --user ACCOUNT --password-file FILE",
 			"%s may not have the data of %s: %s", m.Name, b.external.Address(), r.Suspicion)
 	}
 }

@@ -163,3 +163,69 @@ func (r *receiver) cutOver(fit bool) (bool, string) {
 	// A refusal counts only if it is for the receiver's data.
 	return code != coded.ExitRefused || !aboutReceiversData.MatchString(said), said
 }
+
+// addMember starts the agent of an empty server, db3, which joins the receiver's cluster.
+func (r *receiver) addMember() {
+	c := mysqltest.Config(r, r.TempDir())
+	config := fmt.Sprintf("name = \"db3\"\nlisten = \"127.0.211.10\"\njoin = [\"127.0.211.9\"]\nsecret_file = \"secret\"\n"+
+		"data_dir = \"agent3\"\nruntime_dir = %q\n[mysql]\nmysqld = %q\ndata_dir = %q\nsocket = %q\noptions = [\"%s\"]\n",
+		filepath.Dir(c.Socket), c.Mysqld, c.DataDir, c.Socket, strings.Join(c.Options, `", "`))
+	r.must(os.WriteFile(r.file("ha3.toml"), []byte(config), 0o600))
+	agent := exec.Command(r.binary, "agent", "--config", r.file("ha3.toml"))
+	r.must(agent.Start())
+	r.Cleanup(func() {
+		_ = agent.Process.Kill()
+		_ = agent.Wait()
+		polltest.Eventually(r, 30*time.Second, "the end of mysqld", func() bool {
+			left := processesWith("--datadir=" + c.DataDir)
+			for _, pid := range left {
+				_ = syscall.Kill(pid, syscall.SIGKILL)
+			}
+			return len(left) == 0
+		})
+	})
+}
+
+func (r *receiver) statusMatches(pattern string) {
+	r.Helper()
+	wanted := regexp.MustCompile("(?s)" + pattern)
+	polltest.Succeeds(r.T, 2*time.Minute, pattern, polltest.Described(func() (bool, string) {
+		_, said := r.try("status")
+		return wanted.MatchString(said), said
+	}))
+}
+
+func (r *receiver) exits(want int, args ...string) {
+	r.Helper()
+	if code, said := r.try(args...); code != want {
+		r.Fatalf("ha %s has exited with %d: %s", strings.Join(args, " "), code, said)
+	}
+}
+
+// The members are equal to each other, so only a comparison with the source can end a doubt about the receiver.
+//
+//ha:run mysql=ci mariadb=long
+func TestDifferenceFromTheSourceOutlivesTheReceiver(t *testing.T) {
+	r := newReceiver(t)
+	r.addMember()
+	r.statusMatches("^ok.*db3 .*running")
+	verify := []string{"verify", "--data", "--user", "admin", "--password-file", r.file("password")}
+
+	r.onSource("SET sql_log_bin = 0", "INSERT INTO app.fit VALUES (501)", "SET sql_log_bin = 1")
+	if code, said := r.try(verify...); code == coded.ExitOK {
+		t.Fatalf("no difference is found: %s", said)
+	}
+	r.statusMatches("^degraded.*db2 may not have the data of .*first difference: app, .*fit")
+
+	r.exits(coded.ExitOK, "maintenance", "db2", "on")
+	r.statusMatches("db3 +receiver")
+	r.exits(coded.ExitOK, "maintenance", "db2", "off")
+	r.statusMatches("^degraded.*db3 may not have the data of 127")
+
+	r.onSource("SET sql_log_bin = 0", "DELETE FROM app.fit WHERE id = 501", "SET sql_log_bin = 1")
+	polltest.Succeeds(t, time.Minute, "the end of the doubt", polltest.Described(func() (bool, string) {
+		_, compared := r.try(verify...)
+		_, said := r.try("status")
+		return strings.HasPrefix(said, "ok"), compared + said
+	}))
+}

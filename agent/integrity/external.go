@@ -1,0 +1,126 @@
+// This file keeps the doubts about a cluster that replicates from an external source. Only the receiver can be compared
+// with that source, and only with an operator's account, so it holds the doubt until then.
+
+package integrity
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"ha/api"
+	"ha/health/verify"
+	"ha/mysqlctl/datadir"
+	"ha/raftfsm"
+)
+
+// suspectForSkips turns a skip on the receiver into a suspicion, with which it can still be copied and cut over to.
+func suspectForSkips(dir string, mark datadir.Unverified) error {
+	skips := mark.Texts(datadir.Skipped)
+	if len(skips) == 0 {
+		return nil
+	}
+	if err := suspectReceiver(dir, skips[0]); err != nil {
+		return err
+	}
+	return datadir.Withdraw(dir, datadir.Skipped)
+}
+
+func suspectReceiver(dir, why string) error {
+	if err := datadir.Suspect(dir, why, time.Now()); err != nil {
+		return err
+	}
+	return datadir.NoteExternal(dir)
+}
+
+// noteExternalSuspicion records that a suspicion concerns the data that this node has received from an external source.
+func (w *Watcher) noteExternalSuspicion(s *raftfsm.State) {
+	if s.External == nil || s.External.Receiver != w.cfg.Self {
+		return
+	}
+	if err := datadir.NoteExternal(w.cfg.DataDir); err != nil {
+		w.cfg.Log.Debug("cannot record that the data are to be compared with the external source", "err", err) // the next poll tries again
+	}
+}
+
+// takeSuspicion handles AskVerify.Suspect. With an external source the state records no doubt, so each member keeps its own.
+func (w *Watcher) takeSuspicion(s *raftfsm.State, id raftfsm.NodeID) error {
+	switch {
+	case s.External == nil || id != w.cfg.Self:
+		w.suspectReplica(s, id)
+		return nil
+	case s.External.Receiver == id: // a former receiver passes its suspicion on
+		return suspectReceiver(w.cfg.DataDir, "it has replicated from a member that may differ from that source")
+	}
+	return datadir.Suspect(w.cfg.DataDir, "a comparison has found other rows", time.Now())
+}
+
+// recordExternalComparison acts on a comparison that the receiver has begun at the given time.
+func (svc *service) recordExternalComparison(ctx context.Context, began time.Time, q api.AskVerify, result api.VerifyResult) {
+	s := svc.Cluster.CachedState()
+	if s.External == nil || !q.Outside {
+		return
+	}
+	if d, differs := lastingDifference(result, svc.Config.Name); differs {
+		svc.suspectForDifference(d)
+		return
+	}
+	svc.trustIfEqualToSource(ctx, began, q, result)
+	for _, m := range s.DataMembers() {
+		if _, differs := lastingDifference(result, m.Name); !differs || m.Follower { // a follower may lack rows on purpose
+			continue
+		}
+		if _, err := verify.Ask(ctx, svc.Streams, m.Address, api.AskVerify{Suspect: string(m.ID)}, func(api.VerifyNote) {}); err != nil {
+			svc.Log.Warn("cannot tell a member that its rows differ", "node", m.Name, "err", err)
+		}
+	}
+}
+
+// lastingDifference returns a node's first difference outside MEMORY tables, which can be reloaded without a rebuild.
+func lastingDifference(result api.VerifyResult, name string) (api.Difference, bool) {
+	for _, d := range result.Differences {
+		if d.Node == name && !strings.EqualFold(d.Engine, "MEMORY") {
+			return d, true
+		}
+	}
+	return api.Difference{}, false
+}
+
+// suspectForDifference records that the receiver differs from its source.
+func (svc *service) suspectForDifference(d api.Difference) {
+	dir := svc.Config.MySQL.DataDir
+	if err := suspectReceiver(dir, "a comparison has found other rows"); err != nil {
+		svc.Log.Warn("cannot record that this node differs from its source", "err", err)
+	}
+	suspicion, _ := datadir.ReadSuspicion(dir)
+	svc.leftOpen.Store(&openResult{suspicion, describeDifference(d)})
+}
+
+// trustIfEqualToSource ends the doubt about the node that replicates from an external source, if a comparison that began
+// at the given time has found all its data equal to that source's.
+func (svc *service) trustIfEqualToSource(ctx context.Context, began time.Time, q api.AskVerify, result api.VerifyResult) {
+	dir := svc.Config.MySQL.DataDir
+	mark, marked := datadir.ReadUnverified(dir)
+	suspicion, suspected := datadir.ReadSuspicion(dir)
+	if !marked && !suspected || !equalToSource(svc.Config.Name, q, result) {
+		return
+	}
+	err := svc.purgeMismatched(ctx)
+	if err == nil && marked && mark.Written.Before(began) {
+		err = datadir.Trust(dir, mark)
+	}
+	if err == nil && suspected && suspicion.Before(began) {
+		err = datadir.ForgetSuspicion(dir, suspicion)
+	}
+	if err != nil {
+		svc.Log.Warn("this node has its source's data, but stays unverified", "err", err)
+	}
+}
+
+// equalToSource reports whether the node that has run a comparison was itself compared, in full and without a finding.
+func equalToSource(name string, q api.AskVerify, result api.VerifyResult) bool {
+	ofNode := func(d api.Difference) bool { return d.Node == name }
+	compared := q.Outside && len(q.Tables) == 0 && slices.Contains(result.Nodes, name)
+	return compared && !slices.ContainsFunc(result.Differences, ofNode) && !slices.ContainsFunc(result.Open, ofNode)
+}
