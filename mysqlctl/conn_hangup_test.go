@@ -142,7 +142,8 @@ func TestCloneReportsCPUTime(t *testing.T) {
 	mysqltest.SkipOnMariaDB(t, "it has no CLONE")
 	nodes := mysqltest.Start(t, 2)
 	donor, r := mysqltest.Primary(t, 0, nodes[0]), nodes[1]
-	donor.Exec("CREATE TABLE app.many (id INT PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS 400")
+	// Creating that many files takes several samples of the progress, even in memory.
+	donor.Exec("CREATE TABLE app.many (id INT PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS 1500")
 	ctx := mysqltest.Ctx(t, time.Minute)
 	dir := t.TempDir() + "/copy"
 	var last mysqlctl.CloneProgress
