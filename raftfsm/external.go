@@ -22,6 +22,9 @@ type ExternalSource struct {
 	// Acks is true if the source's commits wait for replicas. The receiver then keeps acknowledging them.
 	Acks     bool   `json:"acks,omitempty"`
 	Receiver NodeID `json:"receiver,omitempty"`
+	// Doubted is the last receiver that has suspected its data of differing from the source's. The other members got their rows
+	// from it, so the next receiver takes the suspicion over. It ends when the receiver is found equal to the source.
+	Doubted NodeID `json:"doubted,omitempty" level:"5"`
 }
 
 // Address returns host:port, for display.
@@ -51,6 +54,7 @@ func (s mutation) setExternal(c Command) string {
 	o := *c.External
 	s.External = &o
 	if back {
+		s.External.Doubted = "" // that was before the cutover
 		s.History[len(s.History)-1].Why = s.Why
 		s.Phase = PhaseNone
 		s.Why = ""
@@ -122,6 +126,9 @@ func (s State) WithReceiverAsPrimary() State {
 
 // reconcileExternal makes one member replicate from the external source, and the others from that member.
 func (d *decider) reconcileExternal() {
+	if d.recordDoubt() { // before the receiver is replaced, even if it is gone
+		return
+	}
 	o := *d.s.External
 	if next := d.chooseReceiver(); next != o.Receiver {
 		o.Receiver = next
@@ -170,6 +177,29 @@ func (d *decider) reconcileExternal() {
 	d.out = below.out
 	d.recheckIn = below.recheckIn
 	d.membership.transferLeadership()
+}
+
+// recordDoubt keeps ExternalSource.Doubted in step with the receiver's report. It returns true if it added a command.
+func (d *decider) recordDoubt() bool {
+	o := *d.s.External
+	receiver := d.v.Node(o.Receiver).Report
+	m, member := d.s.Member(o.Receiver)
+	if !member || receiver == nil || !d.s.At(LevelPrecautions) {
+		return false
+	}
+	suspected, recorded := receiver.Suspicion != "", o.Doubted == o.Receiver
+	sameData := receiver.Mysqld == MysqldRunning && receiver.ServerUUID == m.ServerUUID // deleted data take their suspicion along
+	if suspected == recorded || !suspected && !sameData {
+		return false
+	}
+	o.Doubted = o.Receiver
+	why := d.name(o.Receiver) + " may not have the data of " + o.Address()
+	if !suspected {
+		o.Doubted = ""
+		why = d.name(o.Receiver) + " has the data of " + o.Address()
+	}
+	d.commit(Command{Kind: CmdExternal, External: &o, Why: why})
+	return true
 }
 
 // futureAckers returns the replicas that will acknowledge commits once p is the primary. They are configured

@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -99,5 +100,48 @@ func TestCutoverAndBack(t *testing.T) {
 	}
 	if why := m.apply(Command{Kind: CmdPromote, Epoch: 2, Primary: "b", Floor: all}); why == "" {
 		t.Error("a primary beside the source")
+	}
+}
+
+// Receivers are suspected, compared, replaced and removed at random. Only a comparison of the receiver ends the doubt.
+func TestDoubtAboutTheSourceOutlivesItsReceiver(t *testing.T) {
+	for seed := range uint64(100) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		m, v := externalCluster(t)
+		settle := func() {
+			for range 10 {
+				if d := Decide(m.State, v); len(d.Commit) > 0 {
+					m.must(d.Commit[0])
+				}
+			}
+		}
+		inDoubt := false
+		for step := range 12 {
+			o := *m.State.External
+			receiver := v.Node(o.Receiver).Report
+			inherits := o.Doubted != "" && o.Doubted != o.Receiver
+			switch random.IntN(4) {
+			case 0:
+				receiver.Suspicion = "error 1062"
+				inDoubt = true
+			case 1: // it is found equal to the source
+				inDoubt = inDoubt && inherits // its agent has yet to see the doubt
+				receiver.Suspicion = ""
+			case 2: // another member takes the role, and the former receiver's own record is lost
+				receiver.Suspicion = ""
+				others := slices.DeleteFunc([]NodeID{"a", "b", "c"}, func(id NodeID) bool { return id == o.Receiver || id == o.Doubted })
+				o.Receiver = others[random.IntN(len(others))]
+				m.must(Command{Kind: CmdExternal, External: &o})
+			case 3: // its agent polls
+				if inherits {
+					receiver.Suspicion = "inherited"
+				}
+			}
+			settle()
+			now := m.State.External.Receiver
+			if got := InDoubt(&m.State, now, v.Node(now).Report); got != inDoubt {
+				t.Fatalf("seed %d, step %d: the receiver is in doubt: %t, with %+v", seed, step, got, m.State.External)
+			}
+		}
 	}
 }

@@ -14,7 +14,8 @@ func isSuspect(r *Report) bool {
 
 // InDoubt reports whether the state or a member's report, which may be nil, says that its rows may differ from its source's.
 func InDoubt(s *State, id NodeID, r *Report) bool {
-	return s.HasGap(id) || r != nil && isSuspect(r) || HasProblem(r, coded.CodeUnverified)
+	inherited := s.External != nil && s.External.Receiver == id && s.External.Doubted != ""
+	return inherited || s.HasGap(id) || r != nil && isSuspect(r) || HasProblem(r, coded.CodeUnverified)
 }
 
 // SuspectAwaitsComparison reports whether a replica is suspected, and can be compared with the primary.

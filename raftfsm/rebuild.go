@@ -115,6 +115,11 @@ func (d rebuildPlanner) checkRecipient(req RebuildRequest) Refusal {
 		return Refusal{Code: coded.CodeNoEngine, Text: "there is no engine " + string(req.Engine)}
 	case d.s.RebuildRequested(req.Recipient) || d.s.Rebuilding(req.Recipient):
 		return refuse(coded.CodeRebuilding, "is being rebuilt already")
+	case d.s.External != nil:
+		return Refusal{
+			Code: coded.CodeNotSettled,
+			Text: "a rebuild is not possible before the cutover: repair the rows by hand, or remove the node and join an empty one",
+		}
 	case d.s.Phase != PhaseSettled:
 		return Refusal{Code: coded.CodeNotSettled, Text: "a rebuild needs a working primary, but the cluster has no primary or is changing its primary"}
 	case d.s.Request != nil:

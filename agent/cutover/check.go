@@ -93,6 +93,7 @@ func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error 
 			c.setCheck(fmt.Sprintf("comparing data: %d of %d tables, %d rows", n.Done, n.Total, n.Rows))
 		}}
 	c.setCheck("comparing data")
+	examined, _ := datadir.ReadSuspicion(c.Config.MySQL.DataDir)
 	first, err := comparer.Run(ctx)
 	result := first
 	for try := 1; try < compareTries && err == nil && len(result.Differences) == 0 && len(result.Open) > 0; try++ {
@@ -104,6 +105,9 @@ func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error 
 		return coded.Refused(coded.CodeNotReady, "%s could not be compared with %s: %w", me.Name, c.address, err).
 			WithHint("nothing has changed: try again; %s", skip)
 	case len(result.Differences) > 0:
+		if err := datadir.Suspect(c.Config.MySQL.DataDir, "a cutover has found other rows", time.Now()); err != nil {
+			c.Log.Warn("cannot record that this node differs from its source", "err", err)
+		}
 		return coded.Refused(coded.CodeDataDiffer, "the data of %s differ from those of %s: %s", me.Name, c.address, coded.List(result.Differences)).
 			WithHint("%s still accepts writes, so treat its data as correct. "+
 				"Repair the replica, or rebuild it from that server; `ha verify --data --user ACCOUNT` lists all differences; %s", c.address, skip)
@@ -111,6 +115,7 @@ func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error 
 		return coded.Refused(coded.CodeNotReady, "some rows could not be compared: %s", coded.List(result.Open)).
 			WithHint("try again when fewer clients write; %s", skip)
 	}
+	_ = datadir.ForgetSuspicion(c.Config.MySQL.DataDir, examined) // otherwise the status asks for another comparison
 	c.plan = append(c.plan,
 		fmt.Sprintf("%s was compared with %s: accounts, definitions and %d rows in %d tables are equal", me.Name, c.address, first.Rows, first.Tables))
 	return nil

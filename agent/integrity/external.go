@@ -1,5 +1,6 @@
 // This file keeps the doubts about a cluster that replicates from an external source. Only the receiver can be compared
-// with that source, and only with an operator's account, so it holds the doubt until then.
+// with that source, and only with an operator's account, so it holds the doubt until then. The cluster's state
+// remembers it for the next receiver (raftfsm.ExternalSource.Doubted).
 
 package integrity
 
@@ -21,39 +22,34 @@ func suspectForSkips(dir string, mark datadir.Unverified) error {
 	if len(skips) == 0 {
 		return nil
 	}
-	if err := suspectReceiver(dir, skips[0]); err != nil {
+	if err := datadir.Suspect(dir, skips[0], time.Now()); err != nil {
 		return err
 	}
 	return datadir.Withdraw(dir, datadir.Skipped)
 }
 
-func suspectReceiver(dir, why string) error {
-	if err := datadir.Suspect(dir, why, time.Now()); err != nil {
-		return err
-	}
-	return datadir.NoteExternal(dir)
-}
-
-// noteExternalSuspicion records that a suspicion concerns the data that this node has received from an external source.
-func (w *Watcher) noteExternalSuspicion(s *raftfsm.State) {
-	if s.External == nil || s.External.Receiver != w.cfg.Self {
+// inheritSuspicion suspects a new receiver's data if those of the former one were in doubt.
+func (w *Watcher) inheritSuspicion(s *raftfsm.State) {
+	o := s.External
+	if o == nil || o.Receiver != w.cfg.Self || o.Doubted == "" || o.Doubted == w.cfg.Self {
 		return
 	}
-	if err := datadir.NoteExternal(w.cfg.DataDir); err != nil {
+	const why = "it has replicated from a member that may differ from that source"
+	if err := datadir.Suspect(w.cfg.DataDir, why, time.Now()); err != nil {
 		w.cfg.Log.Debug("cannot record that the data are to be compared with the external source", "err", err) // the next poll tries again
 	}
 }
 
-// takeSuspicion handles AskVerify.Suspect. With an external source the state records no doubt, so each member keeps its own.
+// otherRows is the reason for a suspicion that comes from a comparison.
+const otherRows = "a comparison has found other rows"
+
+// takeSuspicion handles AskVerify.Suspect. With an external source the state has no gaps, so a member keeps its own suspicion.
 func (w *Watcher) takeSuspicion(s *raftfsm.State, id raftfsm.NodeID) error {
-	switch {
-	case s.External == nil || id != w.cfg.Self:
-		w.suspectReplica(s, id)
-		return nil
-	case s.External.Receiver == id: // a former receiver passes its suspicion on
-		return suspectReceiver(w.cfg.DataDir, "it has replicated from a member that may differ from that source")
+	if s.External != nil && id == w.cfg.Self {
+		return datadir.Suspect(w.cfg.DataDir, otherRows, time.Now())
 	}
-	return datadir.Suspect(w.cfg.DataDir, "a comparison has found other rows", time.Now())
+	w.suspectReplica(s, id)
+	return nil
 }
 
 // recordExternalComparison acts on a comparison that the receiver has begun at the given time.
@@ -67,9 +63,14 @@ func (svc *service) recordExternalComparison(ctx context.Context, began time.Tim
 		return
 	}
 	svc.trustIfEqualToSource(ctx, began, q, result)
+	leftOut := result.Primary == s.External.Address() && !slices.Contains(result.Nodes, svc.Config.Name)
 	for _, m := range s.DataMembers() {
-		if _, differs := lastingDifference(result, m.Name); !differs || m.Follower { // a follower may lack rows on purpose
+		d, differs := lastingDifference(result, m.Name)
+		if !differs || m.Follower { // a follower may lack rows on purpose
 			continue
+		}
+		if leftOut { // that member got its rows from this one
+			svc.suspectForDifference(d)
 		}
 		if _, err := verify.Ask(ctx, svc.Streams, m.Address, api.AskVerify{Suspect: string(m.ID)}, func(api.VerifyNote) {}); err != nil {
 			svc.Log.Warn("cannot tell a member that its rows differ", "node", m.Name, "err", err)
@@ -87,10 +88,10 @@ func lastingDifference(result api.VerifyResult, name string) (api.Difference, bo
 	return api.Difference{}, false
 }
 
-// suspectForDifference records that the receiver differs from its source.
+// suspectForDifference records that the receiver differs from its source, or may.
 func (svc *service) suspectForDifference(d api.Difference) {
 	dir := svc.Config.MySQL.DataDir
-	if err := suspectReceiver(dir, "a comparison has found other rows"); err != nil {
+	if err := datadir.Suspect(dir, otherRows, time.Now()); err != nil {
 		svc.Log.Warn("cannot record that this node differs from its source", "err", err)
 	}
 	suspicion, _ := datadir.ReadSuspicion(dir)

@@ -39,7 +39,7 @@ func (w *Watcher) poll(ctx context.Context, exact bool) {
 	s, _ := w.cfg.State()
 	w.compareAfterDamage(&s)
 	w.compareAfterCrash(&s, &r)
-	w.noteExternalSuspicion(&s)
+	w.inheritSuspicion(&s)
 	w.passSuspicionOn(&s)
 	err := w.advance(ctx, &s, &r, exact)
 	if err != nil {

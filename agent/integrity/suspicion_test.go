@@ -27,23 +27,18 @@ func TestPromotionPassesASuspicionToTheReplicas(t *testing.T) {
 	}
 }
 
-func TestSuspicionFollowsTheRoleOfTheReceiver(t *testing.T) {
-	former, next := watcherOf(t, "a"), watcherOf(t, "b")
-	former.cfg.DataDir, next.cfg.DataDir = t.TempDir(), t.TempDir()
-	const why = "its replication had stopped"
-	if err := datadir.Suspect(former.cfg.DataDir, why, time.Now()); err != nil {
-		t.Fatal(err)
-	}
-	for _, receiver := range []raftfsm.NodeID{"b", "a"} {
-		former.noteExternalSuspicion(&raftfsm.State{External: &raftfsm.ExternalSource{Receiver: receiver}})
-		if s, _ := datadir.ReadSuspicion(former.cfg.DataDir); s.External != (receiver == "a") || s.Why != why {
-			t.Errorf("with the receiver %s, the suspicion is %+v", receiver, s)
+func TestNextReceiverInheritsASuspicion(t *testing.T) {
+	for source, want := range map[raftfsm.ExternalSource]bool{
+		{Receiver: "b", Doubted: "a"}: true,
+		{Receiver: "b", Doubted: "b"}: false, // it has just been found equal
+		{Receiver: "b"}:               false,
+		{Receiver: "c", Doubted: "a"}: false,
+	} {
+		w := watcherOf(t, "b")
+		w.cfg.DataDir = t.TempDir()
+		w.inheritSuspicion(&raftfsm.State{External: &source})
+		if _, found := datadir.ReadSuspicion(w.cfg.DataDir); found != want {
+			t.Errorf("with %+v, b is suspected: %t", source, found)
 		}
-	}
-	if err := next.takeSuspicion(&raftfsm.State{External: &raftfsm.ExternalSource{Receiver: "b"}}, "b"); err != nil {
-		t.Fatal(err)
-	}
-	if s, found := datadir.ReadSuspicion(next.cfg.DataDir); !found || !s.External {
-		t.Errorf("the next receiver has the suspicion %+v", s)
 	}
 }

@@ -133,9 +133,6 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 	if !doubted {
 		ask.Share = backgroundShare
 	}
-	if suspicion.External && svc.Cluster.CachedState().External != nil {
-		ask.Suspect = string(p.ID) // only the receiver can be compared with the source
-	}
 	svc.Log.Info("comparing the data of this node with the primary's", "primary", p.Name)
 	began := time.Now()
 	result, err := verify.Ask(ctx, svc.Streams, p.Address, ask, func(api.VerifyNote) {})

@@ -80,10 +80,11 @@ func (b *statusBuilder) defectIssue(m raftfsm.Member, r *raftfsm.Report) {
 // suspectedReceiverIssue reports a doubt about the member that replicates from an external source. No agent can settle
 // it, because a comparison needs an account on that source.
 func (b *statusBuilder) suspectedReceiverIssue(m raftfsm.Member, r *raftfsm.Report) {
-	applierFailed := r.Replica != nil && r.Replica.SQLError != "" // that has its own issue
-	if r.Suspicion != "" && !applierFailed {
+	applierFailed := r.Replica != nil && !r.Replica.SQLRunning && r.Replica.SQLError != ""
+	hasOwnIssue := applierFailed || raftfsm.HasProblem(r, coded.CodeUnverified)
+	if raftfsm.InDoubt(&b.State, m.ID, r) && !hasOwnIssue {
 		b.issue(api.Warning, coded.CodeUnverified, m.Name, "compare them, and again after a repair: ha verify --data --user ACCOUNT --password-file FILE",
-			"%s may not have the data of %s: %s", m.Name, b.external.Address(), r.Suspicion)
+			"%s may not have the data of %s%s", m.Name, b.external.Address(), Colon(r.Suspicion))
 	}
 }
 

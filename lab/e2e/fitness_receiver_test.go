@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -212,6 +213,19 @@ func TestDifferenceFromTheSourceOutlivesTheReceiver(t *testing.T) {
 	verify := []string{"verify", "--data", "--user", "admin", "--password-file", r.file("password")}
 
 	r.onSource("SET sql_log_bin = 0", "INSERT INTO app.fit VALUES (501)", "SET sql_log_bin = 1")
+	for _, finder := range [][]string{
+		append(slices.Clip(verify), "--node", "db3"),
+		{"cutover", "--dry-run", "--user", "admin", "--password-file", r.file("password")},
+	} {
+		if code, said := r.try(finder...); code == coded.ExitOK {
+			t.Fatalf("ha %s finds no difference: %s", finder[0], said)
+		}
+		r.statusMatches("^degraded.*db2 may not have the data of 127")
+		r.onSource("SET sql_log_bin = 0", "DELETE FROM app.fit WHERE id = 501", "SET sql_log_bin = 1")
+		r.exits(coded.ExitOK, verify...)
+		r.statusMatches("^ok")
+		r.onSource("SET sql_log_bin = 0", "INSERT INTO app.fit VALUES (501)", "SET sql_log_bin = 1")
+	}
 	if code, said := r.try(verify...); code == coded.ExitOK {
 		t.Fatalf("no difference is found: %s", said)
 	}
@@ -219,8 +233,8 @@ func TestDifferenceFromTheSourceOutlivesTheReceiver(t *testing.T) {
 
 	r.exits(coded.ExitOK, "maintenance", "db2", "on")
 	r.statusMatches("db3 +receiver")
+	r.statusMatches("^degraded.*db3 may not have the data of 127.*it has replicated from a member")
 	r.exits(coded.ExitOK, "maintenance", "db2", "off")
-	r.statusMatches("^degraded.*db3 may not have the data of 127")
 
 	r.onSource("SET sql_log_bin = 0", "DELETE FROM app.fit WHERE id = 501", "SET sql_log_bin = 1")
 	polltest.Succeeds(t, time.Minute, "the end of the doubt", polltest.Described(func() (bool, string) {

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"strings"
 	"time"
 
 	"ha/internal/statefile"
@@ -16,15 +15,9 @@ import (
 
 // Suspicion is the record of a reason to compare the data.
 type Suspicion struct {
-	Why string // the first reason, such as "its replication had stopped"
-	// External is true if the server has replicated from an external source with these data. The other members then got their
-	// rows from it, so being equal to them proves nothing.
-	External bool
-	seen     time.Time // when a reason was last seen
+	Why  string    // the first reason, such as "its replication had stopped"
+	seen time.Time // when a reason was last seen
 }
-
-// externalLine follows the reason in the file if Suspicion.External is true.
-const externalLine = "source: external"
 
 // Before reports whether all reasons were seen before t.
 func (s Suspicion) Before(t time.Time) bool { return s.seen.Before(t) }
@@ -43,21 +36,6 @@ func Suspect(dir, why string, at time.Time) error {
 	return os.Chtimes(file.String(), at, at)
 }
 
-// NoteExternal sets Suspicion.External, if there is a record.
-func NoteExternal(dir string) error {
-	changing.Lock()
-	defer changing.Unlock()
-	s, found := ReadSuspicion(dir)
-	if !found || s.External {
-		return nil
-	}
-	file := statefile.Suspect.In(dir)
-	if err := file.Write([]byte(s.Why + "\n" + externalLine + "\n")); err != nil {
-		return err
-	}
-	return os.Chtimes(file.String(), s.seen, s.seen)
-}
-
 // ReadSuspicion returns the record, and reports whether there is one.
 func ReadSuspicion(dir string) (s Suspicion, found bool) {
 	file := statefile.Suspect.In(dir)
@@ -65,7 +43,6 @@ func ReadSuspicion(dir string) (s Suspicion, found bool) {
 	if !found {
 		return Suspicion{}, false
 	}
-	why, s.External = strings.CutSuffix(why, "\n"+externalLine)
 	s.Why = cmp.Or(why, "the reason was not saved")
 	if info, err := os.Stat(file.String()); err == nil {
 		s.seen = info.ModTime()
