@@ -37,6 +37,7 @@ func TestHeartbeatLimiter(t *testing.T) {
 
 		time.AfterFunc(apart/2, func() { defer s.bypass()() })
 		took("one that waits when a caller asks", apart/2)
+		synctest.Wait() // until that caller has its answer
 
 		time.AfterFunc(apart/4, func() { close(stop) })
 		if s.wait("a", stop) {
