@@ -37,7 +37,7 @@ func (keptRelayLog) keepReceived(ctx context.Context, s *Replica) error {
 		return err
 	}
 	if a.Error.Number != 0 && a.Error.Class() != flavor.ApplierInterrupted { // see StopApplier and removeLoadFile
-		return retryApplier(ctx, s, a.Error)
+		return retryApplier(ctx, s, a)
 	}
 	if err := s.startApplier(ctx); err != nil {
 		return err
@@ -49,19 +49,35 @@ func (keptRelayLog) keepReceived(ctx context.Context, s *Replica) error {
 	return fmt.Errorf("%w: %d %s", ErrApplier, a.Error.Number, a.Error.Text)
 }
 
-// applierRetryTime is how long a restarted applier is watched for a repetition of its error.
+// applierRetryTime is how long a restarted applier is still watched after it has passed the transaction that failed.
 const applierRetryTime = time.Second
 
-// retryApplier restarts an applier that has failed, because an operator may have repaired the cause. It succeeds only
-// if the relay log is then applied, so that the source is not changed just as the applier fails again.
-func retryApplier(ctx context.Context, s *Replica, failure flavor.ReplicaError) error {
-	limited, cancel := context.WithTimeout(ctx, applierRetryTime)
-	defer cancel()
-	_, err := s.Drain(limited)
-	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		return fmt.Errorf("%w: %d %s; it has been restarted", ErrApplier, failure.Number, failure.Text)
+// retryApplier restarts an applier that has failed, because an operator may have repaired the cause. It waits for the
+// outcome, so that the source is not changed just as the applier fails again.
+func retryApplier(ctx context.Context, s *Replica, failed flavor.ApplierStatus) error {
+	if err := s.disableSemiSyncSource(ctx); err != nil {
+		return err
 	}
-	return err
+	if err := s.startApplier(ctx); err != nil {
+		return err
+	}
+	lastStuck := time.Now()
+	for {
+		a, err := s.applier(ctx)
+		switch {
+		case err != nil || a.Drained():
+			return err
+		case a.Running == 0:
+			return fmt.Errorf("%w: %d %s", ErrApplier, a.Error.Number, a.Error.Text)
+		case a.Executed.Equal(failed.Executed):
+			lastStuck = time.Now()
+		case time.Since(lastStuck) > applierRetryTime:
+			return nil
+		}
+		if err := wait.For(ctx, drainSlice); err != nil {
+			return fmt.Errorf("wait for the restarted applier: %w", err)
+		}
+	}
 }
 
 func (keptRelayLog) fetchesAgain(time.Duration) bool { return false }

@@ -274,6 +274,16 @@ func TestFollowRepointsARepairedReplica(t *testing.T) {
 	mustBe(t, r.Replica.Follow(ctx, next.Source(), false), mysqlctl.ErrApplier)
 
 	unlogged("DELETE FROM app.t WHERE v = 'in the way'")
+	for _, s := range []string{"BEGIN", "DO (SELECT COUNT(*) FROM app.t LOCK IN SHARE MODE)"} { // delays the applier, as a busy host does
+		_, err := session.ExecContext(ctx, s)
+		must(t, err)
+	}
+	var unlock sync.WaitGroup
+	defer unlock.Wait()
+	unlock.Go(func() {
+		time.Sleep(2 * time.Second)
+		_, _ = session.ExecContext(ctx, "ROLLBACK") // otherwise Follow fails
+	})
 	must(t, r.Replica.Follow(ctx, next.Source(), false))
 	must(t, p.Insert(ctx, "later"))
 	sameRows(t, p, r)
