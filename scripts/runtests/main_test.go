@@ -42,6 +42,7 @@ func TestSkips(t *testing.T) { t.Skip("never") }
 func TestBad(t *testing.T) {
 	t.Run("part", func(t *testing.T) { t.Error("the cause\nand more") })
 	t.Log("mysqld of n3:\nits log")
+	t.Log("mysqld on 127.0.3.2 (running: true), end of the error log:\nits log")
 }
 
 //ha:run none=manual suite=exits

@@ -63,7 +63,7 @@ type event struct {
 var (
 	messageLine = regexp.MustCompile(`^ +\w+\.go:\d+: (.*)`)
 	// logHeading begins the end of a log, such as "mysqld of n3:", which fixtures print after a failure.
-	logHeading = regexp.MustCompile(`^\w+ of \w+:$`)
+	logHeading = regexp.MustCompile(`^\w+ of \w+:$|end of the error log:$`)
 )
 
 // causeShown is how many bytes of its last message are kept for a test that has failed.
