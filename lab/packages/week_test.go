@@ -112,8 +112,10 @@ func (w *week) join(numbers ...int) {
 }
 
 func (w *week) status() (st api.Status) {
-	out, _ := w.db[0].Try("ha status -o json") // the exit code is the health
-	must(w.T, json.Unmarshal([]byte(out), &st))
+	out, exit := w.db[0].Try("ha status -o json") // the exit code is the health
+	if err := json.Unmarshal([]byte(out), &st); err != nil {
+		w.Fatalf("%v; ha status has ended with %v, and printed:\n%s", err, exit, out)
+	}
 	return st
 }
 
