@@ -50,26 +50,28 @@ func (s *Replica) WatchApplied(ctx context.Context) error {
 	return s.applied.Save(ctx)
 }
 
-// WatchEncrypted stands in for WatchApplied's scan if the binary log is encrypted: it has mysqld send the log, and marks
-// the data after a statement that may give other rows than on the source. It runs while wanted returns true.
+// WatchEncrypted stands in for WatchApplied's scan if the binary log is encrypted: it has mysqld send the log. It runs
+// while wanted returns true.
 func (s *Binlogs) WatchEncrypted(ctx context.Context, wanted func() bool) error {
-	executed, _, err := s.History(ctx)
+	executed, purged, err := s.History(ctx)
 	if err != nil {
 		return err
 	}
-	var current binlog.TxHeader
-	return s.dumpAs(ctx, watchServerID, executed, func(e binlog.Event) error {
-		if e.Begins != nil {
-			current = *e.Begins
-		}
-		if e.Recomputed && current.UUID != s.conn.lastInfo().UUID {
-			return s.files.markMisapplied(datadir.Other, applied.Recomputed(current.String()))
-		}
+	stream, have, err := s.replica.applied.ResumeStream(ctx, executed, purged)
+	if err != nil {
+		return err
+	}
+	return s.dumpAs(ctx, watchServerID, have, func(e binlog.Event) error {
 		if (e.Idle || e.Format) && !wanted() {
 			return context.Canceled
 		}
-		return nil
+		return stream.Examine(ctx, e)
 	})
+}
+
+// PassEncrypted notes that WatchEncrypted need not examine the transactions in executed.
+func (s *Binlogs) PassEncrypted(ctx context.Context, executed gtid.Set) error {
+	return s.replica.applied.PassStream(ctx, executed)
 }
 
 // Mismatch reports whether the binary log has other transactions than the source has under the same GTIDs.

@@ -26,14 +26,18 @@ func (svc *service) appliedLoop(ctx context.Context) {
 
 // encryptedLoop follows a replica's binary log if appliedLoop cannot read its files.
 func (svc *service) encryptedLoop(ctx context.Context) {
-	wanted := func() bool {
-		r := svc.LastReport()
+	needsStream := func(r raftfsm.Report) bool {
 		return r.Mysqld == raftfsm.MysqldRunning && r.EncryptsLogs && r.Replica != nil
 	}
+	wanted := func() bool { return needsStream(svc.LastReport()) }
 	for wait.Idle(ctx, pollEvery) == nil {
-		if wanted() {
+		r := svc.LastReport()
+		switch {
+		case needsStream(r):
 			err := svc.admin.Binlogs.WatchEncrypted(ctx, wanted)
 			svc.Log.Debug("stopped following this server's encrypted binary log", "err", err)
+		case r.Mysqld == raftfsm.MysqldRunning:
+			_ = svc.admin.Binlogs.PassEncrypted(ctx, r.Executed) // it fails only if ctx has ended
 		}
 	}
 }

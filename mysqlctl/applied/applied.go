@@ -47,6 +47,7 @@ type Checker struct {
 
 	busy    chan struct{} // holds a value while the fields below are in use
 	scan    logScan
+	stream  streamStart
 	loaded  bool
 	saved   progress
 	ordered bool   // see progress.Ordered

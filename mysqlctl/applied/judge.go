@@ -63,7 +63,7 @@ func (c *Checker) judgeFindings(a flavor.ApplierStatus) error {
 	case found.reused != "":
 		return c.recordMismatch(a, "it has logged two transactions as "+found.reused)
 	case found.recomputed != "":
-		return c.server.Distrust(Recomputed(found.recomputed))
+		return c.server.Distrust("it has run an ALTER TABLE that can give other rows on each server: " + found.recomputed)
 	case found.unreadable != "":
 		return c.server.Distrust("its binary log cannot be checked: " + found.unreadable)
 	case found.skipped != "":
@@ -72,11 +72,6 @@ func (c *Checker) judgeFindings(a flavor.ApplierStatus) error {
 		return c.server.Distrust("its parallel applier may have applied several GTID domains in another order than the primary")
 	}
 	return nil
-}
-
-// Recomputed returns the reason for distrusting a replica that has run the statement with this GTID.
-func Recomputed(statement string) string {
-	return "it has run an ALTER TABLE that can give other rows on each server: " + statement
 }
 
 // mayHaveReordered reports whether a newly logged transaction may have overtaken one of another domain, or the reverse.

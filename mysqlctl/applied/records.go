@@ -66,6 +66,7 @@ type progress struct {
 	// Ordered means that ha makes the applier keep the order between domains whenever it starts it.
 	Ordered  bool   `json:"ordered,omitempty"`
 	Reported string `json:"reported,omitempty"` // see logScan.reported
+	Streamed string `json:"streamed,omitempty"` // see streamStart.after
 }
 
 func (c *Checker) loadProgress() {
@@ -79,6 +80,8 @@ func (c *Checker) loadProgress() {
 	c.loaded, c.saved = true, saved
 	c.scan.file, c.ordered = saved.File, saved.Ordered
 	c.scan.reported, _ = gtid.Parse(saved.Reported) // without it, the statements are reported again
+	c.stream.after, _ = gtid.Parse(saved.Streamed)
+	c.stream.saved = saved.Streamed != ""
 }
 
 // Save records how far the logs were checked, if that has changed by more than an offset, or a rebuild has removed the record.
@@ -88,6 +91,9 @@ func (c *Checker) Save(ctx context.Context) error {
 	var changed bool
 	err := c.locked(ctx, func() error {
 		now = progress{File: c.scan.file, Ordered: c.ordered, Reported: c.scan.reported.String()}
+		if c.stream.saved {
+			now.Streamed = c.stream.after.String()
+		}
 		changed = (now != c.saved || missing) && c.scan.found == (findings{})
 		if changed {
 			c.saved = now // after a failed write, more is checked again

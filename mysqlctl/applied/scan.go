@@ -78,16 +78,10 @@ func (s *logScan) read(path string) error {
 		err = s.gtids.Scan(path, s.note)
 	}
 	for _, tx := range s.gtids.Recomputed {
-		if s.reported.Has(tx.UUID, tx.Tag, tx.Number) {
-			continue
-		}
-		s.report(tx)
+		s.noteRecomputed(tx)
 	}
 	for _, tx := range s.gtids.Emptied {
-		if !s.reported.Has(tx.UUID, tx.Tag, tx.Number) {
-			s.found.skipped = tx.String()
-			s.reported = s.reported.Union(tx.GTID())
-		}
+		s.noteEmptied(tx)
 	}
 	s.gtids.Emptied = nil
 	for _, c := range s.gtids.Counters {
@@ -98,6 +92,19 @@ func (s *logScan) read(path string) error {
 		}
 	}
 	return err
+}
+
+func (s *logScan) noteRecomputed(tx binlog.TxHeader) {
+	if !s.reported.Has(tx.UUID, tx.Tag, tx.Number) {
+		s.report(tx)
+	}
+}
+
+func (s *logScan) noteEmptied(tx binlog.TxHeader) {
+	if !s.reported.Has(tx.UUID, tx.Tag, tx.Number) {
+		s.found.skipped = tx.String()
+		s.reported = s.reported.Union(tx.GTID())
+	}
 }
 
 func (s *logScan) report(recomputed binlog.TxHeader) {

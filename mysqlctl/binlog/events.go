@@ -23,6 +23,8 @@ type Event struct {
 	Nontransactional bool
 	// Recomputed is set for a statement that may give other rows on each server that runs it.
 	Recomputed bool
+	// Emptied is set with Ends for an empty transaction that a client of the sending MySQL server has committed.
+	Emptied bool
 }
 
 // TxHeader holds what a GTID event records about its transaction.
@@ -62,6 +64,7 @@ type Decoder struct {
 	sum       uint32       // CRC32 of the current event so far
 	current   extent       // the transaction that is being received
 	changes   bool         // that transaction is not empty
+	byClient  bool         // see committedByClient
 	domain    *domainStart // how it began, if it is MariaDB's
 }
 
@@ -94,6 +97,7 @@ func (e *Decoder) Read(p Piece) (sent Event, wanted bool, err error) {
 			query = shortQuery(p.Raw, e.checksums)
 		}
 		sent.Nontransactional = sent.Ends && e.changes && (query == "COMMIT" || query == "ROLLBACK") // and not an Xid event
+		sent.Emptied = sent.Ends && !e.changes && query == "COMMIT" && e.byClient
 		e.changes = sent.Begins == nil && query != "BEGIN"
 		sent.Recomputed = p.First && p.Last && query != "BEGIN" && e.isRecomputed(p.Raw)
 	}
@@ -147,6 +151,7 @@ func (e *Decoder) begin(sent *Event) error {
 			return err
 		}
 		sent.Begins = &TxHeader{UUID: uuidText(g.SID), Tag: g.Tag.String(), Number: uint64(g.GNO), At: commitTime(g), Length: int64(g.TransactionLength)}
+		e.byClient = committedByClient(g)
 	}
 	return nil
 }
@@ -171,4 +176,9 @@ func gtidOf(parsed replication.Event) (replication.GTIDEvent, error) {
 		return e.GTIDEvent, nil
 	}
 	return replication.GTIDEvent{}, fmt.Errorf("%w: found %T instead of a GTID event", ErrUnreadable, parsed)
+}
+
+// committedByClient reports whether a transaction was not logged by the applier, which keeps the commit time of its source.
+func committedByClient(g replication.GTIDEvent) bool {
+	return g.OriginalCommitTimestamp == g.ImmediateCommitTimestamp
 }

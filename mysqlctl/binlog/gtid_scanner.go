@@ -133,15 +133,14 @@ func (s *GTIDScanner) readStatement(r *binlogReader, e event) error {
 	return err
 }
 
-// noteEmpty records the current transaction, which is empty, unless the applier has logged it. The applier keeps the commit
-// time of the source.
+// noteEmpty records the current transaction, which is empty, unless the applier has logged it.
 func (s *GTIDScanner) noteEmpty(r *binlogReader) error {
 	parsed, err := r.parse(s.begun)
 	if err != nil {
 		return err
 	}
 	g, err := gtidOf(parsed)
-	if err == nil && g.OriginalCommitTimestamp == g.ImmediateCommitTimestamp {
+	if err == nil && committedByClient(g) {
 		s.Emptied = append(s.Emptied, TxHeader{UUID: uuidText(g.SID), Tag: g.Tag.String(), Number: uint64(g.GNO)})
 	}
 	return err
