@@ -79,7 +79,7 @@ func (a *Agent) buildEarly(vip *endpoint.VIP, server *wire.Server) {
 		e.routers, e.commits,
 		endpoint.NewHooks(env),
 		conn, e.members, e.recovery, e.secrets, e.settings, e.monitor, e.comparer,
-		cutover.New(env, conn),
+		cutover.New(env, conn, e.comparer.RecordSourceComparison),
 		departure.New(env),
 		a.expendable("notifications", notify.NewService(env, conn)),
 		e.restart,

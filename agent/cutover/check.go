@@ -1,6 +1,7 @@
 package cutover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -14,7 +15,6 @@ import (
 	"ha/internal/coded"
 	"ha/internal/wait"
 	"ha/mysqlctl"
-	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/external"
 	"ha/raftfsm"
 )
@@ -66,10 +66,10 @@ func (c *cutoverCheck) addTo(done *api.Cutover) {
 func addNote(done *api.Cutover, text string) { done.Note = strings.TrimSpace(done.Note + "\n" + text) }
 
 // skipComparison says that the data are not compared, and warns if there is a reason to compare them.
-func (c *cutoverCheck) skipComparison() {
+func (c *cutoverCheck) skipComparison(s *raftfsm.State) {
 	c.plan = append(c.plan, "the data are not compared with those of "+c.address)
-	if suspicion, found := datadir.ReadSuspicion(c.Config.MySQL.DataDir); found {
-		c.warn("%s may not have the data of %s: %s", c.Config.Name, c.address, suspicion.Why)
+	if r := c.LastReport(); raftfsm.InDoubt(s, c.ID, &r) {
+		c.warn("%s may not have the data of %s: %s", c.Config.Name, c.address, cmp.Or(r.Suspicion, "see `ha status`"))
 	}
 }
 
@@ -93,21 +93,20 @@ func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error 
 			c.setCheck(fmt.Sprintf("comparing data: %d of %d tables, %d rows", n.Done, n.Total, n.Rows))
 		}}
 	c.setCheck("comparing data")
-	examined, _ := datadir.ReadSuspicion(c.Config.MySQL.DataDir)
+	began := time.Now()
 	first, err := comparer.Run(ctx)
 	result := first
 	for try := 1; try < compareTries && err == nil && len(result.Differences) == 0 && len(result.Open) > 0; try++ {
 		comparer.Tables = verify.Patterns(result.Open)
 		result, err = comparer.Run(ctx)
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return coded.Refused(coded.CodeNotReady, "%s could not be compared with %s: %w", me.Name, c.address, err).
 			WithHint("nothing has changed: try again; %s", skip)
+	}
+	c.compared(ctx, began, result)
+	switch {
 	case len(result.Differences) > 0:
-		if err := datadir.Suspect(c.Config.MySQL.DataDir, "a cutover has found other rows", time.Now()); err != nil {
-			c.Log.Warn("cannot record that this node differs from its source", "err", err)
-		}
 		return coded.Refused(coded.CodeDataDiffer, "the data of %s differ from those of %s: %s", me.Name, c.address, coded.List(result.Differences)).
 			WithHint("%s still accepts writes, so treat its data as correct. "+
 				"Repair the replica, or rebuild it from that server; `ha verify --data --user ACCOUNT` lists all differences; %s", c.address, skip)
@@ -115,7 +114,6 @@ func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error 
 		return coded.Refused(coded.CodeNotReady, "some rows could not be compared: %s", coded.List(result.Open)).
 			WithHint("try again when fewer clients write; %s", skip)
 	}
-	_ = datadir.ForgetSuspicion(c.Config.MySQL.DataDir, examined) // otherwise the status asks for another comparison
 	c.plan = append(c.plan,
 		fmt.Sprintf("%s was compared with %s: accounts, definitions and %d rows in %d tables are equal", me.Name, c.address, first.Rows, first.Tables))
 	return nil

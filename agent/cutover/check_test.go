@@ -46,7 +46,7 @@ func TestMayCutOver(t *testing.T) {
 		{"source off, applier error", &replica{SQLRunning: true, SQLError: "duplicate"}, true, "SQL thread"},
 	} {
 		s := raftfsm.State{Members: []raftfsm.Member{{ID: "a"}}}
-		svc := New(&component.Env{ID: "a", Config: &config.Config{}, Cluster: fixedCluster{state: s}}, nil)
+		svc := New(&component.Env{ID: "a", Config: &config.Config{}, Cluster: fixedCluster{state: s}}, nil, nil)
 		svc.SetNode(&component.LocalNode{Node: reportingNode{report: raftfsm.Report{Mysqld: raftfsm.MysqldRunning, Replica: c.replica}}})
 		if err := svc.mayCutOver(&s, c.sourceOff); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %v, want %s", c.name, err, c.want)

@@ -33,7 +33,8 @@ import (
 // Service runs one cutover at a time. A cutover that has begun continues even if its client goes away.
 type Service struct {
 	*component.Env
-	conn *cluster.Conn
+	conn     *cluster.Conn
+	compared Compared
 	// sourceClosed is true if the external source has been left read-only, so that no server accepts writes.
 	sourceClosed atomic.Bool
 
@@ -49,8 +50,13 @@ type Service struct {
 // recordPause is the interval between attempts to record a cutover.
 const recordPause = 300 * time.Millisecond
 
+// Compared takes the result of a comparison of all this node's data with the external source's, and when it began.
+type Compared func(ctx context.Context, began time.Time, result api.VerifyResult)
+
 // New returns the service that carries out `ha cutover` on this node.
-func New(env *component.Env, conn *cluster.Conn) *Service { return &Service{Env: env, conn: conn} }
+func New(env *component.Env, conn *cluster.Conn, compared Compared) *Service {
+	return &Service{Env: env, conn: conn, compared: compared}
+}
 
 // Run watches the external source. When the agent stops, Run waits briefly for a running cutover, but
 // does not interrupt it.
@@ -183,7 +189,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 		return done, err
 	}
 	if ask.SkipVerify || ask.Off {
-		check.skipComparison()
+		check.skipComparison(&s)
 	} else if err := check.compareData(ctx, &s); err != nil { // the comparison has no timeout; it runs as long as a client is waiting
 		return done, err
 	}

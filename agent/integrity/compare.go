@@ -32,6 +32,8 @@ type Comparer struct {
 	component.Defaults
 	reader *localdb.Reader
 	sums   atomic.Int64 // how many checksums of rows this node has computed for the primary
+	// service acts on the results. It is nil until the node has joined.
+	service atomic.Pointer[service]
 }
 
 // NewComparer returns a Comparer. It does not connect to mysqld until a comparison starts.

@@ -52,6 +52,13 @@ func (w *Watcher) takeSuspicion(s *raftfsm.State, id raftfsm.NodeID) error {
 	return nil
 }
 
+// RecordSourceComparison acts on a comparison of all this node's data with the external source's, such as a cutover's.
+func (cp *Comparer) RecordSourceComparison(ctx context.Context, began time.Time, result api.VerifyResult) {
+	if svc := cp.service.Load(); svc != nil {
+		svc.recordExternalComparison(ctx, began, api.AskVerify{Outside: true}, result)
+	}
+}
+
 // recordExternalComparison acts on a comparison that the receiver has begun at the given time.
 func (svc *service) recordExternalComparison(ctx context.Context, began time.Time, q api.AskVerify, result api.VerifyResult) {
 	s := svc.Cluster.CachedState()

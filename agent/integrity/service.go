@@ -38,6 +38,7 @@ func NewService(comparer *Comparer, admin *mysqlctl.Server, announce func(contex
 		return nil
 	}
 	svc := &service{Env: comparer.Env, comparer: comparer, announce: announce, admin: admin, comparedReaders: map[raftfsm.NodeID]bool{}}
+	comparer.service.Store(svc)
 	if admin == nil {
 		return svc
 	}
