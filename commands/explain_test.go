@@ -58,7 +58,7 @@ func TestRenderFetchedTransactions(t *testing.T) {
 func TestRenderForcedFailover(t *testing.T) {
 	got := renderChange(&explain.Change{Epoch: 2, Before: "n1", Primary: "n2", Loss: true, Seen: &explain.Seen{Nodes: []explain.SealedNode{
 		{Name: "n2", Answered: true}, {Name: "n3", Answered: true}}}})
-	if strings.Contains(got, "every row") || strings.Contains(got, "too few nodes") || !strings.Contains(got, "acknowledged rows may be missing") {
+	if strings.Contains(got, "every transaction") || strings.Contains(got, "too few nodes") || !strings.Contains(got, "acknowledged rows may be missing") {
 		t.Error(got)
 	}
 }

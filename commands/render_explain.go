@@ -114,7 +114,7 @@ func sealedNodeText(n explain.SealedNode, c *explain.Change) string {
 	if !n.Answered {
 		return "unknown" + status.Colon(n.Error)
 	}
-	text, promoted := "every row", n.Name == c.Primary
+	text, promoted := "every transaction", n.Name == c.Primary
 	switch {
 	case n.Lacked > 0 && promoted: // Lacked counts transactions that the new primary had when it was promoted
 		text = status.Plural(int(n.Lacked), "transaction was", "transactions were") + " missing, which it fetched before it was promoted"

@@ -153,7 +153,7 @@ func (s *Seen) choiceReason(name string, loss bool) string {
 	case rivals[0].Priority < chosen.Priority && loss:
 		return "among the nodes with as many rows, it has the highest priority"
 	case rivals[0].Priority < chosen.Priority:
-		return "among the nodes with every row, it has the highest priority"
+		return "among the nodes with every transaction, it has the highest priority"
 	}
 	return rivals[0].Name + " was an equally good choice"
 }

@@ -175,7 +175,7 @@ func TestSeen(t *testing.T) {
 		{"one lacks rows", func(o *raftfsm.OrderView, _ *raftfsm.Member) { *o = answer("c", "1-7", "1-8") }, "it had received the most transactions"},
 		{"one has more to apply", func(o *raftfsm.OrderView, _ *raftfsm.Member) { *o = answer("c", "1-2", "1-10") }, "it had applied the most"},
 		{"one may not", func(_ *raftfsm.OrderView, m *raftfsm.Member) { m.NoPromote = true }, "no other node that answered could be promoted"},
-		{"one is preferred less", func(_ *raftfsm.OrderView, m *raftfsm.Member) { m.Priority = -1 }, "among the nodes with every row, it has the highest priority"},
+		{"one is preferred less", func(_ *raftfsm.OrderView, m *raftfsm.Member) { m.Priority = -1 }, "among the nodes with every transaction, it has the highest priority"},
 		{"one is silent", func(o *raftfsm.OrderView, _ *raftfsm.Member) { o.Answer = nil }, "no other node answered"},
 		{"the order was another epoch's", func(o *raftfsm.OrderView, _ *raftfsm.Member) { o.Order.Token.Epoch = 0 }, "no other node answered"},
 	} {
@@ -283,7 +283,7 @@ func TestCoolDown(t *testing.T) {
 
 func TestChoiceAfterALossClaimsNoCompleteNode(t *testing.T) {
 	seen := Seen{Nodes: []SealedNode{{Name: "n2", Answered: true, Priority: 1}, {Name: "n3", Answered: true}}}
-	if got := seen.choiceReason("n2", true); !strings.Contains(got, "priority") || strings.Contains(got, "every row") {
+	if got := seen.choiceReason("n2", true); !strings.Contains(got, "priority") || strings.Contains(got, "every transaction") {
 		t.Error(got)
 	}
 }
