@@ -100,6 +100,10 @@ type Remote struct {
 // Ask sends q to the node's agent and returns the result.
 func (n Remote) Ask(ctx context.Context, q api.AskData, ready func()) (api.DataNote, error) {
 	in, err := stream.Open(ctx, n.Client, n.Addr, api.PathData, q)
+	if coded.ExitCode(err) == coded.ExitUnreachable {
+		return api.DataNote{}, coded.Unreachable("%s cannot be compared, because its agent does not answer: %w", n.Name, err).
+			WithHint("start that agent, or compare only the other nodes: ha verify --data --node NODE")
+	}
 	if err != nil {
 		return api.DataNote{}, fmt.Errorf("%s: %w", n.Name, err)
 	}
