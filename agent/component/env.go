@@ -51,6 +51,7 @@ type Node interface {
 	MayBeWritable() bool
 	Trigger()
 	Alert()
+	NoteVerified()
 	KillAndKeepDown(ctx context.Context, reason supervisor.KillReason, cause error) error
 	StopMysqld(ctx context.Context, by string) error
 	StopForShutdown(ctx context.Context) error

@@ -124,6 +124,7 @@ func (svc *service) trustIfEqualToSource(ctx context.Context, began time.Time, q
 	if err != nil {
 		svc.Log.Warn("this node has its source's data, but stays unverified", "err", err)
 	}
+	svc.noteVerified()
 }
 
 // equalToSource reports whether the node that has run a comparison was itself compared, in full and without a finding.

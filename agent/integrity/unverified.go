@@ -108,6 +108,7 @@ func (svc *service) verifyOwn(ctx context.Context) time.Duration {
 			return verifyEvery
 		}
 		_ = datadir.Trust(dir, mark) // the next round tries again
+		svc.noteVerified()
 		return verifyEvery
 	case s.Primary == svc.ID: // this node replicates from an external source, so there is no primary to compare with
 		_ = suspectForSkips(dir, mark) // the next round tries again
@@ -161,6 +162,7 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 		svc.Log.Info("this node's data matches the primary's", "rows", result.Rows, "took", time.Since(began).Round(time.Millisecond))
 		svc.differedFrom.Store(nil)
 		err = errors.Join(datadir.ForgetSuspicion(dir, suspicion), datadir.Trust(dir, mark))
+		svc.noteVerified()
 		if rebuild.AwaitsComparison(dir) {
 			err = errors.Join(err, xtra.Place{DataDir: dir}.SetCompared())
 		}
@@ -169,6 +171,13 @@ func (svc *service) compareWith(ctx context.Context, p raftfsm.Member) (again ti
 		svc.Log.Warn("cannot record the result of the comparison", "dir", dir, "err", err)
 	}
 	return again
+}
+
+// noteVerified tells the node, which keeps its own record of the marks, that they have ended.
+func (svc *service) noteVerified() {
+	if n := svc.Node(); n != nil {
+		n.NoteVerified()
+	}
 }
 
 // compareAllWith has every replica compared with the primary p, which records the results. It is called when this node's

@@ -251,6 +251,9 @@ func (n *Node) onStatus(st *mysqlctl.Status) {
 	n.rebuild.ObserveMarks(st.ServerUUID)
 }
 
+// NoteVerified is called when the server's data were found right, and their marks are removed.
+func (n *Node) NoteVerified() { n.rebuild.NoteVerified() }
+
 // recipient returns the parts of a server that receive a clone.
 func recipient(md *mysqld.Server) rebuild.Recipient {
 	return rebuild.Recipient{Lifecycle: md.Lifecycle, Process: md.Process, Connections: md.Connections, Cloner: md.Cloner}

@@ -48,7 +48,7 @@ func TestDoubtOutlivesADeletionUnderARunningServer(t *testing.T) {
 		if err := os.Remove(statefile.Unverified.In(b.md.Dir).String()); err != nil { // rm gets to the mark first
 			t.Fatal(err)
 		}
-		time.Sleep(5 * time.Second)
+		time.Sleep(10 * time.Minute)
 		if err := errors.Join(os.RemoveAll(b.md.Dir), os.Mkdir(b.md.Dir, 0o700)); err != nil {
 			t.Fatal(err)
 		}
@@ -194,12 +194,13 @@ func (w *doubtWorld) changeDoubt() {
 	default: // a comparison finds equal rows
 		mark, _ := datadir.ReadUnverified(dir)
 		err = datadir.Trust(dir, mark)
+		w.b.n.NoteVerified()
 	}
 	w.inDoubt = kind <= 3
 	if err != nil {
 		w.b.t.Fatal(err)
 	}
-	time.Sleep(90 * time.Second)
+	time.Sleep(5 * time.Second)
 	if w.random.IntN(3) == 0 {
 		w.emptyByHand()
 	}

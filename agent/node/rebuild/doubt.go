@@ -32,32 +32,30 @@ func (rb *Rebuilder) isMarked() bool {
 }
 
 // ObserveMarks is called with the server's UUID after each poll. An operator who empties the data directory removes its
-// marks too, so the agent's own directory records them until the same server is seen without one for
-// deletionTime.
+// marks too, so the agent's own directory records them until [Rebuilder.NoteVerified] is called.
 func (rb *Rebuilder) ObserveMarks(uuid string) {
 	rb.recording.Lock()
 	defer rb.recording.Unlock()
 	record := rb.doubtedData()
-	server, recorded := record.Mark()
-	var err error
-	marked := rb.isMarked()
-	if marked || rb.lastDoubted.IsZero() || !datadir.HasData(rb.place.DataDir) {
-		rb.lastDoubted = time.Now()
+	server, _ := record.Mark()
+	recorded := server == uuid || server == deletedServer // the poll may have begun before the deletion
+	if recorded || !rb.isMarked() {
+		return
 	}
-	switch {
-	case server == deletedServer: // the poll may have begun before the deletion
-	case marked && server != uuid:
-		err = record.Write([]byte(uuid + "\n"))
-	case recorded && server == uuid && time.Since(rb.lastDoubted) > deletionTime:
-		err = os.Remove(record.String())
-	}
-	if err != nil {
-		rb.log.Debug("cannot record whether the data are in doubt", "err", err) // the next poll tries again
+	if err := record.Write([]byte(uuid + "\n")); err != nil {
+		rb.log.Debug("cannot record that the data are in doubt", "err", err) // the next poll tries again
 	}
 }
 
-// deletionTime is how long an operator's rm may take from the marks to the rest of the data.
-const deletionTime = time.Minute
+// NoteVerified ends the record of [Rebuilder.ObserveMarks]. Call it after the marks of data that were found right are removed.
+func (rb *Rebuilder) NoteVerified() {
+	rb.recording.Lock()
+	defer rb.recording.Unlock()
+	record := rb.doubtedData()
+	if server, _ := record.Mark(); server != deletedServer && !rb.isMarked() {
+		_ = os.Remove(record.String()) // otherwise the next copy is compared too
+	}
+}
 
 // deletedServer takes the place of the UUID in statefile.DoubtedData once a rebuild has deleted the data.
 const deletedServer = "deleted"

@@ -104,8 +104,7 @@ type Rebuilder struct {
 	// dirs is held while a rebuild uses the directories next to the data directory.
 	dirs sync.Mutex
 	// recording is held while statefile.DoubtedData is read and then changed.
-	recording   sync.Mutex
-	lastDoubted time.Time // when the data were last seen marked or deleted; guarded by recording
+	recording sync.Mutex
 
 	mu       sync.Mutex
 	state    *raftfsm.RebuildReport // nil if this agent has run no rebuild
