@@ -49,8 +49,12 @@ func (keptRelayLog) keepReceived(ctx context.Context, s *Replica) error {
 	return fmt.Errorf("%w: %d %s", ErrApplier, a.Error.Number, a.Error.Text)
 }
 
-// applierRetryTime is how long a restarted applier is still watched after it has passed the transaction that failed.
-const applierRetryTime = time.Second
+const (
+	// applierRetryTime is how long a restarted applier is still watched after it has passed the transaction that failed.
+	applierRetryTime = time.Second
+	// applierRetryLimit is how long it may work on that transaction. The replica receives nothing meanwhile.
+	applierRetryLimit = 10 * time.Second
+)
 
 // retryApplier restarts an applier that has failed, because an operator may have repaired the cause. It waits for the
 // outcome, so that the source is not changed just as the applier fails again.
@@ -61,7 +65,8 @@ func retryApplier(ctx context.Context, s *Replica, failed flavor.ApplierStatus) 
 	if err := s.startApplier(ctx); err != nil {
 		return err
 	}
-	lastStuck := time.Now()
+	began := time.Now()
+	lastStuck := began
 	for {
 		a, err := s.applier(ctx)
 		switch {
@@ -69,6 +74,8 @@ func retryApplier(ctx context.Context, s *Replica, failed flavor.ApplierStatus) 
 			return err
 		case a.Running == 0:
 			return fmt.Errorf("%w: %d %s", ErrApplier, a.Error.Number, a.Error.Text)
+		case a.Executed.Equal(failed.Executed) && time.Since(began) > applierRetryLimit:
+			return fmt.Errorf("%w: %d %s; it has been restarted", ErrApplier, failed.Error.Number, failed.Error.Text)
 		case a.Executed.Equal(failed.Executed):
 			lastStuck = time.Now()
 		case time.Since(lastStuck) > applierRetryTime:
