@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"time"
+
+	gomysql "github.com/go-mysql-org/go-mysql/mysql"
 
 	"ha/internal/statefile"
 	"ha/mysqlctl/applied"
@@ -28,7 +31,7 @@ func (s *Replica) relogging() (flavor.Privileged, bool) {
 func (s *Replica) CheckApplied(ctx context.Context) (unverified bool, err error) {
 	err = s.monitor.cutoffs.unseen.check(ctx)
 	if !s.cfg.InspectOnly && err == nil {
-		err = s.applied.Check(ctx)
+		err = errors.Join(s.applied.Check(ctx), s.awaitStream(ctx))
 	}
 	return s.monitor.files.isUnverified(), err
 }
@@ -61,12 +64,34 @@ func (s *Binlogs) WatchEncrypted(ctx context.Context, wanted func() bool) error 
 	if err != nil {
 		return err
 	}
-	return s.dumpAs(ctx, watchServerID, have, func(e binlog.Event) error {
+	err = s.dumpAs(ctx, watchServerID, have, func(e binlog.Event) error {
 		if (e.Idle || e.Format) && !wanted() {
 			return context.Canceled
 		}
 		return stream.Examine(ctx, e)
 	})
+	if isUnreadableLog(err) {
+		return errors.Join(err, stream.GiveUp(ctx, executed, err))
+	}
+	return err
+}
+
+// isUnreadableLog reports whether a stream has ended at an event that is damaged, or that the server cannot send.
+func isUnreadableLog(err error) bool {
+	refusal, refused := errors.AsType[*gomysql.MyError](err)
+	return errors.Is(err, binlog.ErrUnreadable) || refused && refusal.Code == gomysql.ER_MASTER_FATAL_ERROR_READING_BINLOG
+}
+
+// awaitStream suspects the data if WatchEncrypted has not examined the whole log in time, as just after the agent's start.
+func (s *Replica) awaitStream(ctx context.Context) error {
+	examined, err := s.applied.AwaitStream(ctx, func() (gtid.Set, error) {
+		executed, purged, err := s.conn.flavor().History(ctx, s.conn.read)
+		return executed.Minus(purged), err
+	})
+	if err != nil || examined {
+		return err
+	}
+	return datadir.Suspect(s.cfg.DataDir, "its encrypted binary log had not been checked to the end", time.Now())
 }
 
 // PassEncrypted notes that WatchEncrypted need not examine the transactions in executed.

@@ -218,6 +218,13 @@ func (s *Replica) followFirst(ctx context.Context, src Source, ack bool) error {
 	if err := s.settlePosition(ctx); err != nil { // so that a former primary's writes are not taken for its applier's
 		return err
 	}
+	pos, err := s.Position(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.applied.NoteNewChannel(ctx, pos.Executed); err != nil { // likewise in an encrypted log
+		return err
+	}
 	// Set the position first, because with a channel the server would count a stale one as executed.
 	if err := s.resumeByGTID(ctx); err != nil {
 		return err

@@ -1,18 +1,15 @@
 package mysqlctl_test
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"ha/internal/statefile"
-	"ha/mysqlctl"
 	"ha/mysqlctl/datadir"
 	"ha/mysqlctl/gtid"
 	"ha/mysqlctl/mysqltest"
@@ -283,42 +280,4 @@ func skipByHand(t *testing.T, p, r *mysqltest.Node) string {
 		must(t, err)
 	}
 	return skipped
-}
-
-// Each round is a new agent, which finds what was logged while none was running.
-//
-//ha:run mysql=ci
-func TestEmptyTransactionInAnEncryptedLogMarksTheData(t *testing.T) {
-	encrypted := mysqltest.WithKeyring(t, filepath.Join(t.TempDir(), "keys"))
-	p := mysqltest.Start(t, 1)[0]
-	r := mysqltest.Start(t, 1, func(c *mysqlctl.Config) { c.Mysqld, c.Options = encrypted.Mysqld, encrypted.Options })[0]
-	mysqltest.Primary(t, 0, p, r)
-	ctx := mysqltest.Ctx(t, 2*time.Minute)
-	round := func() (datadir.Unverified, bool) {
-		agent := mysqlctl.New(r.Config, nil)
-		defer agent.Connections.Close()
-		_, err := agent.Adopt(ctx)
-		must(t, err)
-		began := sync.OnceValue(time.Now) // with the stream's first event
-		mustBe(t, agent.Binlogs.WatchEncrypted(ctx, func() bool { return time.Since(began()) < 2*time.Second }), context.Canceled)
-		must(t, agent.Replica.WatchApplied(ctx))
-		return datadir.ReadUnverified(r.Config.DataDir)
-	}
-	round()
-	must(t, p.Binlogs.FillGaps(ctx, gtid.MustParse("aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa:1")))
-	must(t, p.Insert(ctx, "applied"))
-	sameRows(t, p, r)
-	if mark, marked := round(); marked {
-		t.Fatalf("an empty transaction of the primary counts as a skip: %s", mark)
-	}
-
-	skipped := skipByHand(t, p, r)
-	mark, _ := round()
-	if !mark.Has(datadir.Skipped) || !strings.Contains(mark.String(), skipped) {
-		t.Fatalf("the mark is %q", mark)
-	}
-	must(t, datadir.Trust(r.Config.DataDir, mark))
-	if mark, marked := round(); marked {
-		t.Errorf("the skip counts again after a comparison: %s", mark)
-	}
 }

@@ -17,6 +17,7 @@ package applied
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"ha/internal/statefile"
@@ -44,6 +45,7 @@ type Checker struct {
 	server   Server
 	mismatch statefile.Path
 	progress statefile.Path
+	streamed atomic.Pointer[gtid.Set] // what the current Stream has examined, or did not need to
 
 	busy    chan struct{} // holds a value while the fields below are in use
 	scan    logScan
