@@ -22,9 +22,9 @@ type ExternalSource struct {
 	// Acks is true if the source's commits wait for replicas. The receiver then keeps acknowledging them.
 	Acks     bool   `json:"acks,omitempty"`
 	Receiver NodeID `json:"receiver,omitempty"`
-	// Doubted is the last receiver that has suspected its data of differing from the source's. The other members got their rows
-	// from it, so the next receiver takes the suspicion over. It ends when the receiver is found equal to the source.
-	Doubted NodeID `json:"doubted,omitempty" level:"5"`
+	// Doubted is the server_uuid of the last receiver whose data may differ from the source's. The other members got their rows
+	// from it, so the doubt passes to each later receiver, until one is found equal to the source.
+	Doubted string `json:"doubted,omitempty" level:"5"`
 }
 
 // Address returns host:port, for display.
@@ -187,16 +187,21 @@ func (d *decider) recordDoubt() bool {
 	if !member || receiver == nil || !d.s.At(LevelPrecautions) {
 		return false
 	}
-	suspected, recorded := receiver.Suspicion != "", o.Doubted == o.Receiver
-	sameData := receiver.Mysqld == MysqldRunning && receiver.ServerUUID == m.ServerUUID // deleted data take their suspicion along
-	if suspected == recorded || !suspected && !sameData {
+	uuid := cmp.Or(receiver.ServerUUID, m.ServerUUID)
+	// Only the server that had the doubt can end it, because deleted data take their marks along.
+	isDoubted := o.Doubted == uuid
+	var why string
+	switch {
+	case uuid == "":
 		return false
-	}
-	o.Doubted = o.Receiver
-	why := d.name(o.Receiver) + " may not have the data of " + o.Address()
-	if !suspected {
+	case reportsDoubt(receiver) && !isDoubted:
+		o.Doubted = uuid
+		why = d.name(o.Receiver) + " may not have the data of " + o.Address()
+	case !reportsDoubt(receiver) && isDoubted && receiver.Mysqld == MysqldRunning && receiver.ServerUUID != "":
 		o.Doubted = ""
 		why = d.name(o.Receiver) + " has the data of " + o.Address()
+	default:
+		return false
 	}
 	d.commit(Command{Kind: CmdExternal, External: &o, Why: why})
 	return true

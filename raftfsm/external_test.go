@@ -1,11 +1,13 @@
 package raftfsm
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
+	"ha/internal/coded"
 	"ha/mysqlctl/gtid"
 )
 
@@ -119,23 +121,32 @@ func TestDoubtAboutTheSourceOutlivesItsReceiver(t *testing.T) {
 		for step := range 12 {
 			o := *m.State.External
 			receiver := v.Node(o.Receiver).Report
-			inherits := o.Doubted != "" && o.Doubted != o.Receiver
-			switch random.IntN(4) {
+			inherits := o.Doubted != "" && o.Doubted != receiver.ServerUUID
+			forget := func() { receiver.Suspicion, receiver.Problems = "", nil }
+			switch random.IntN(6) {
 			case 0:
 				receiver.Suspicion = "error 1062"
 				inDoubt = true
 			case 1: // it is found equal to the source
 				inDoubt = inDoubt && inherits // its agent has yet to see the doubt
-				receiver.Suspicion = ""
+				forget()
 			case 2: // another member takes the role, and the former receiver's own record is lost
-				receiver.Suspicion = ""
-				others := slices.DeleteFunc([]NodeID{"a", "b", "c"}, func(id NodeID) bool { return id == o.Receiver || id == o.Doubted })
+				forget()
+				others := slices.DeleteFunc([]NodeID{"a", "b", "c"}, func(id NodeID) bool {
+					return id == o.Receiver || v.Node(id).Report.ServerUUID == o.Doubted
+				})
 				o.Receiver = others[random.IntN(len(others))]
 				m.must(Command{Kind: CmdExternal, External: &o})
 			case 3: // its agent polls
 				if inherits {
 					receiver.Suspicion = "inherited"
 				}
+			case 4:
+				receiver.Problems = []Problem{{Code: coded.CodeUnverified}}
+				inDoubt = true
+			case 5: // an operator gives it new data
+				forget()
+				receiver.ServerUUID = fmt.Sprintf("00000000-0000-0000-0001-%012d", step)
 			}
 			settle()
 			now := m.State.External.Receiver

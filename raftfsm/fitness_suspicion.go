@@ -15,7 +15,12 @@ func isSuspect(r *Report) bool {
 // InDoubt reports whether the state or a member's report, which may be nil, says that its rows may differ from its source's.
 func InDoubt(s *State, id NodeID, r *Report) bool {
 	inherited := s.External != nil && s.External.Receiver == id && s.External.Doubted != ""
-	return inherited || s.HasGap(id) || r != nil && isSuspect(r) || HasProblem(r, coded.CodeUnverified)
+	return inherited || s.HasGap(id) || reportsDoubt(r)
+}
+
+// reportsDoubt reports whether a member's agent has any reason to have its data compared.
+func reportsDoubt(r *Report) bool {
+	return r != nil && isSuspect(r) || HasProblem(r, coded.CodeUnverified)
 }
 
 // SuspectAwaitsComparison reports whether a replica is suspected, and can be compared with the primary.

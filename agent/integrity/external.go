@@ -28,10 +28,22 @@ func suspectForSkips(dir string, mark datadir.Unverified) error {
 	return datadir.Withdraw(dir, datadir.Skipped)
 }
 
+func (w *Watcher) isReceiver(s *raftfsm.State) bool {
+	return s.External != nil && s.External.Receiver == w.cfg.Self
+}
+
+// requireComparison has a replica's data compared with its source's. No reason is dropped on the receiver, but it is only
+// suspected, so that it can still be copied and cut over to.
+func (w *Watcher) requireComparison(s *raftfsm.State, why string) error {
+	if w.isReceiver(s) {
+		return datadir.Suspect(w.cfg.DataDir, why, time.Now())
+	}
+	return w.cfg.Distrust(why)
+}
+
 // inheritSuspicion suspects a new receiver's data if those of the former one were in doubt.
-func (w *Watcher) inheritSuspicion(s *raftfsm.State) {
-	o := s.External
-	if o == nil || o.Receiver != w.cfg.Self || o.Doubted == "" || o.Doubted == w.cfg.Self {
+func (w *Watcher) inheritSuspicion(s *raftfsm.State, serverUUID string) {
+	if !w.isReceiver(s) || s.External.Doubted == "" || s.External.Doubted == serverUUID {
 		return
 	}
 	const why = "it has replicated from a member that may differ from that source"

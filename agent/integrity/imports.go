@@ -39,7 +39,7 @@ func (w *Watcher) poll(ctx context.Context, exact bool) {
 	s, _ := w.cfg.State()
 	w.compareAfterDamage(&s)
 	w.compareAfterCrash(&s, &r)
-	w.inheritSuspicion(&s)
+	w.inheritSuspicion(&s, r.ServerUUID)
 	w.passSuspicionOn(&s)
 	err := w.advance(ctx, &s, &r, exact)
 	if err != nil {
@@ -224,15 +224,13 @@ func (w *Watcher) distrustReplica(s *raftfsm.State, r *raftfsm.Report) {
 	switch {
 	case l.Break != nil && (s.Break == nil || s.Break.ID != l.Break.ID):
 		why = l.Break.Text
-	case l.Skipped != "" && r.Replica != nil && skipping(r) == "":
+	case l.Skipped != "" && r.Replica != nil && (skipping(r) == "" || w.isReceiver(s)): // a receiver passes its gaps on
 		why = "the server replicated with a setting that skips changes (" + l.Skipped + ")"
 	case l.Break == nil:
 		return
 	}
-	// The node that replicates from an external source has no primary to compare with. `ha cutover` compares it
-	// with that source instead.
-	if why != "" && (s.External == nil || s.External.Receiver != w.cfg.Self) {
-		if err := w.cfg.Distrust(why); err != nil {
+	if why != "" {
+		if err := w.requireComparison(s, why); err != nil {
 			w.cfg.Log.Warn("cannot mark this node's data as unverified", "why", why, "err", err)
 			return
 		}

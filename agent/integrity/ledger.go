@@ -73,13 +73,12 @@ func (w *Watcher) compareAfterDamage(s *raftfsm.State) {
 	}
 	why := w.cfg.File + " was damaged on " + s.Name(w.cfg.Self)
 	switch {
-	case s.External != nil && s.External.Receiver == w.cfg.Self: // `ha cutover` compares its data
 	case s.External == nil && s.Primary == "": // the role is not known yet
 		return
 	case s.Primary == w.cfg.Self:
 		w.suspectAll(s, why)
 	default:
-		if err := w.cfg.Distrust(why); err != nil {
+		if err := w.requireComparison(s, why); err != nil {
 			w.cfg.Log.Warn("cannot mark this node's data as unverified", "why", why, "err", err)
 			return
 		}

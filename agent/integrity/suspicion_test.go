@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/coded"
 	"ha/mysqlctl/datadir"
 	"ha/raftfsm"
 )
@@ -36,9 +37,38 @@ func TestNextReceiverInheritsASuspicion(t *testing.T) {
 	} {
 		w := watcherOf(t, "b")
 		w.cfg.DataDir = t.TempDir()
-		w.inheritSuspicion(&raftfsm.State{External: &source})
+		w.inheritSuspicion(&raftfsm.State{External: &source}, "b")
 		if _, found := datadir.ReadSuspicion(w.cfg.DataDir); found != want {
 			t.Errorf("with %+v, b is suspected: %t", source, found)
+		}
+	}
+}
+
+// Whatever has a replica compared with the primary has the receiver compared with the external source.
+func TestReceiverDropsNoReasonForAComparison(t *testing.T) {
+	replicating := &raftfsm.Report{Replica: &raftfsm.ReplicaReport{}}
+	filtering := &raftfsm.Report{Replica: &raftfsm.ReplicaReport{}, Problems: []raftfsm.Problem{{Code: coded.CodeFilter}}}
+	for name, c := range map[string]struct {
+		found  ledger
+		report *raftfsm.Report
+		want   bool
+	}{
+		"nothing":          {ledger{}, replicating, false},
+		"a filter":         {ledger{}, filtering, true},
+		"a former filter":  {ledger{Skipped: coded.CodeFilter}, replicating, true},
+		"a reset":          {ledger{Break: &raftfsm.Break{Text: "its GTIDs were reset"}}, replicating, true},
+		"a damaged ledger": {ledger{Damaged: true}, replicating, true},
+	} {
+		w := watcherOf(t, "b")
+		w.cfg.DataDir = t.TempDir()
+		w.update(func(l *ledger) { *l = c.found })
+		s := &raftfsm.State{External: &raftfsm.ExternalSource{Receiver: "b"}}
+		for range 2 {
+			w.compareAfterDamage(s)
+			w.distrustReplica(s, c.report)
+		}
+		if _, suspected := datadir.ReadSuspicion(w.cfg.DataDir); suspected != c.want {
+			t.Errorf("after %s, the receiver is suspected: %t", name, suspected)
 		}
 	}
 }
