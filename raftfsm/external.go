@@ -25,7 +25,39 @@ type ExternalSource struct {
 	// Doubted is the server_uuid of the last receiver whose data may differ from the source's. The other members got their rows
 	// from it, so the doubt passes to each later receiver, until one is found equal to the source.
 	Doubted string `json:"doubted,omitempty" level:"5"`
+	// Doubts counts how often Doubted was set. A repair of the receiver need not reach the other members, so each of them is
+	// compared after a doubt, even if it was down at the time, and even after the cutover.
+	Doubts int `json:"doubts,omitempty" level:"5"`
+	// Cleared is the server_uuid of the receiver that has ended the last doubt.
+	Cleared string `json:"cleared,omitempty" level:"5"`
 }
+
+// doubtedBeforeCutover takes the place of a server_uuid in Doubted after a handback, so that any receiver inherits the doubt.
+const doubtedBeforeCutover = "before the cutover"
+
+// SourceDoubts returns ExternalSource.Doubts of the current or the former external source.
+func (s *State) SourceDoubts() int {
+	if o := cmp.Or(s.External, s.FormerExternal); o != nil {
+		return o.Doubts
+	}
+	return 0
+}
+
+// MayDifferFromSource reports whether a server must be compared because of a doubt about the external source: one that
+// lasts, or one that has ended after the server's agent had counted the given number.
+func (s *State) MayDifferFromSource(serverUUID string, counted int) bool {
+	o := cmp.Or(s.External, s.FormerExternal)
+	switch {
+	case o == nil || o.Doubted == serverUUID: // that server has its own record, which only a comparison removes
+		return false
+	case s.DoubtsSource():
+		return true
+	}
+	return o.Doubts > counted && o.Cleared != serverUUID
+}
+
+// DoubtsSource reports whether the cluster replicates from an external source, and may not have its data.
+func (s *State) DoubtsSource() bool { return s.External != nil && s.External.Doubted != "" }
 
 // Address returns host:port, for display.
 func (o ExternalSource) Address() string { return fmt.Sprintf("%s:%d", o.Host, o.Port) }
@@ -54,7 +86,9 @@ func (s mutation) setExternal(c Command) string {
 	o := *c.External
 	s.External = &o
 	if back {
-		s.External.Doubted = "" // that was before the cutover
+		if o.Doubted != "" {
+			s.External.Doubted = doubtedBeforeCutover
+		}
 		s.History[len(s.History)-1].Why = s.Why
 		s.Phase = PhaseNone
 		s.Why = ""
@@ -196,9 +230,12 @@ func (d *decider) recordDoubt() bool {
 		return false
 	case reportsDoubt(receiver) && !isDoubted:
 		o.Doubted = uuid
+		o.Doubts++
+		o.Cleared = ""
 		why = d.name(o.Receiver) + " may not have the data of " + o.Address()
 	case !reportsDoubt(receiver) && isDoubted && receiver.Mysqld == MysqldRunning && receiver.ServerUUID != "":
 		o.Doubted = ""
+		o.Cleared = uuid
 		why = d.name(o.Receiver) + " has the data of " + o.Address()
 	default:
 		return false
@@ -271,7 +308,7 @@ func (d *decider) chooseReceiver() NodeID {
 	others := slices.DeleteFunc(d.s.DataMembers(), func(m Member) bool { return !fit(m) })
 	failed := func() bool { return n.Report != nil && (n.Report.Mysqld == MysqldDown || d.hangs(n)) }
 	if member && !m.barredFromAcks() && n.Age <= d.s.Policy.DeadAfter && !failed() {
-		// Choose another member if the current one may not be promoted, or if its IO thread has failed and
+		// Choose another member if the current one may not be promoted, or if one of its threads has failed and
 		// another member has more transactions.
 		promotable := func(o Member) bool { return m.NoPromote && !o.NoPromote }
 		more := func(o Member) bool {
@@ -280,8 +317,12 @@ func (d *decider) chooseReceiver() NodeID {
 				return false
 			}
 			receiverFailed := r.Replica != nil && !r.Replica.IORunning && r.Replica.IOError != ""
-			other := d.v.Node(o.ID).Report.Position()
-			return receiverFailed && !other.Minus(d.writtenByMembers(other)).Minus(r.Position()).IsEmpty()
+			other := applicable(d.v.Node(o.ID).Report)
+			if r.applierFailed() { // the other member may be about to fail at the same transaction
+				other = d.v.Node(o.ID).Report.Executed
+			}
+			hasMore := !other.Minus(d.writtenByMembers(other)).Minus(applicable(r)).IsEmpty()
+			return (receiverFailed || r.applierFailed()) && hasMore
 		}
 		others = slices.DeleteFunc(others, func(o Member) bool { return !promotable(o) && (!more(o) || o.NoPromote) })
 		if len(others) == 0 {
@@ -295,11 +336,21 @@ func (d *decider) chooseReceiver() NodeID {
 		return current
 	}
 	return slices.MinFunc(others, func(a, b Member) int {
+		ofA, ofB := d.v.Node(a.ID).Report, d.v.Node(b.ID).Report
 		return cmp.Or(
 			trueFirst(!a.NoPromote, !b.NoPromote),
-			cmp.Compare(d.v.Node(b.ID).Report.Position().Count(), d.v.Node(a.ID).Report.Position().Count()),
+			cmp.Compare(applicable(ofB).Count(), applicable(ofA).Count()),
+			trueFirst(!ofA.applierFailed(), !ofB.applierFailed()),
 			strings.Compare(a.Name, b.Name))
 	}).ID
+}
+
+// applicable returns the transactions that a member has executed, or will execute without an operator's help.
+func applicable(r *Report) gtid.Set {
+	if r.applierFailed() {
+		return r.Executed
+	}
+	return r.Position()
 }
 
 // followsExternal reports whether a read-only server replicates from the external source. An IO thread that

@@ -14,7 +14,7 @@ func isSuspect(r *Report) bool {
 
 // InDoubt reports whether the state or a member's report, which may be nil, says that its rows may differ from its source's.
 func InDoubt(s *State, id NodeID, r *Report) bool {
-	inherited := s.External != nil && s.External.Receiver == id && s.External.Doubted != ""
+	inherited := s.DoubtsSource() && s.External.Receiver == id
 	return inherited || s.HasGap(id) || reportsDoubt(r)
 }
 
@@ -27,7 +27,7 @@ func reportsDoubt(r *Report) bool {
 func SuspectAwaitsComparison(s *State, r *Report) bool {
 	isReplica := r.Node != s.WithReceiverAsPrimary().Primary
 	canBeEqual := !s.Outdated(r.Node) && !PartialCopy(s, r) && !delayed(r)
-	return r.Suspicion != "" && isReplica && !r.applierFailed() && canBeEqual
+	return r.Suspicion != "" && isReplica && !s.DoubtsSource() && !r.applierFailed() && canBeEqual
 }
 
 func (r *Report) applierFailed() bool { return r.Replica != nil && r.Replica.SQLError != "" }

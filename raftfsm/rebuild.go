@@ -116,10 +116,7 @@ func (d rebuildPlanner) checkRecipient(req RebuildRequest) Refusal {
 	case d.s.RebuildRequested(req.Recipient) || d.s.Rebuilding(req.Recipient):
 		return refuse(coded.CodeRebuilding, "is being rebuilt already")
 	case d.s.External != nil:
-		return Refusal{
-			Code: coded.CodeNotSettled,
-			Text: "a rebuild is not possible before the cutover: repair the rows by hand, or remove the node and join an empty one",
-		}
+		return Refusal{Code: coded.CodeNotSettled, Text: NoRebuildBeforeCutover}
 	case d.s.Phase != PhaseSettled:
 		return Refusal{Code: coded.CodeNotSettled, Text: "a rebuild needs a working primary, but the cluster has no primary or is changing its primary"}
 	case d.s.Request != nil:
@@ -332,3 +329,6 @@ func (d rebuildPlanner) cancelOrphan(n *NodeView, m Member) bool {
 	d.ensure(Order{To: m.ID, Op: OpEndRebuild, Lease: n.Report.Rebuild.Index})
 	return true
 }
+
+// NoRebuildBeforeCutover is what an operator is told about a rebuild while the cluster replicates from an external source.
+const NoRebuildBeforeCutover = "a rebuild is not possible before the cutover: repair the rows by hand, or remove the node and join an empty one"

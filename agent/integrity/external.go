@@ -41,14 +41,19 @@ func (w *Watcher) requireComparison(s *raftfsm.State, why string) error {
 	return w.cfg.Distrust(why)
 }
 
-// inheritSuspicion suspects a new receiver's data if those of the former one were in doubt.
+// inheritSuspicion suspects this member's data while the receiver's are in doubt, and once more for a doubt that it has missed.
+// All members got their rows from a receiver. They are compared with the current one when that is equal to the source.
 func (w *Watcher) inheritSuspicion(s *raftfsm.State, serverUUID string) {
-	if !w.isReceiver(s) || s.External.Doubted == "" || s.External.Doubted == serverUUID {
-		return
+	counted := w.findings().SourceDoubts
+	if s.MayDifferFromSource(serverUUID, counted) {
+		const why = "it has replicated from a member that may have differed from the external source"
+		if err := datadir.Suspect(w.cfg.DataDir, why, time.Now()); err != nil {
+			w.cfg.Log.Debug("cannot record that the data are to be compared", "err", err) // the next poll tries again
+			return
+		}
 	}
-	const why = "it has replicated from a member that may differ from that source"
-	if err := datadir.Suspect(w.cfg.DataDir, why, time.Now()); err != nil {
-		w.cfg.Log.Debug("cannot record that the data are to be compared with the external source", "err", err) // the next poll tries again
+	if s.SourceDoubts() > counted {
+		w.update(func(l *ledger) { l.SourceDoubts = s.SourceDoubts() })
 	}
 }
 

@@ -33,13 +33,17 @@ func (w *Watcher) poll(ctx context.Context, exact bool) {
 	if r.Mysqld != raftfsm.MysqldRunning || r.ServerUUID == "" {
 		return
 	}
-	if w.findings().ServerUUID != r.ServerUUID { // the data was replaced
-		w.update(func(l *ledger) { *l = ledger{ServerUUID: r.ServerUUID, Damaged: l.Damaged} })
-	}
 	s, _ := w.cfg.State()
+	if w.findings().ServerUUID != r.ServerUUID { // the data was replaced
+		w.update(func(l *ledger) {
+			*l = ledger{ServerUUID: r.ServerUUID, Damaged: l.Damaged, SourceDoubts: s.SourceDoubts()}
+		})
+	}
 	w.compareAfterDamage(&s)
 	w.compareAfterCrash(&s, &r)
-	w.inheritSuspicion(&s, r.ServerUUID)
+	if !r.Executed.IsEmpty() { // an empty server has replicated nothing yet
+		w.inheritSuspicion(&s, r.ServerUUID)
+	}
 	w.passSuspicionOn(&s)
 	err := w.advance(ctx, &s, &r, exact)
 	if err != nil {

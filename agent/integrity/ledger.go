@@ -30,6 +30,8 @@ type ledger struct {
 	DumpLoads *int64 `json:"dump_loads,omitempty"`
 	// Suspects are the members whose data have not been confirmed equal since a mysqldump file was loaded on this node.
 	Suspects []suspect `json:"suspects,omitempty"`
+	// SourceDoubts is the last raftfsm.State.SourceDoubts that these data have been suspected for, or are newer than.
+	SourceDoubts int `json:"source_doubts,omitempty"`
 	// Damaged is set from the time at which an earlier ledger could not be read until a comparison is arranged.
 	Damaged bool `json:"damaged,omitempty"`
 }

@@ -65,11 +65,16 @@ func (svc *service) Run(ctx context.Context) error {
 func (svc *service) Problems() (out []raftfsm.Problem) {
 	if mark, marked := datadir.ReadUnverified(svc.Config.MySQL.DataDir); marked {
 		why := mark.String()
-		if mark.Difference != "" { // the advice is not in the mark, because that stays with the old data after a rebuild
+		s := svc.Cluster.CachedState()
+		switch { // the advice is not in the mark, because that stays with the old data after a rebuild
+		case mark.Difference == "":
+		case s.External != nil:
+			why += "; " + raftfsm.NoRebuildBeforeCutover
+		default:
 			why += ". Find out which rows are right, and correct the primary where that is wrong. " +
 				"Then rebuild the node (ha rebuild --node " + svc.Config.Name + " --from best), or repair its data; it is compared again automatically"
 		}
-		if s := svc.Cluster.CachedState(); s.External != nil && s.WithReceiverAsPrimary().Primary == svc.ID {
+		if s.External != nil && s.WithReceiverAsPrimary().Primary == svc.ID {
 			why += "; to compare it with its source, " + accountHint
 		}
 		out = append(out, raftfsm.Problem{

@@ -28,18 +28,33 @@ func TestPromotionPassesASuspicionToTheReplicas(t *testing.T) {
 	}
 }
 
-func TestNextReceiverInheritsASuspicion(t *testing.T) {
+func TestMembersInheritASuspicion(t *testing.T) {
 	for source, want := range map[raftfsm.ExternalSource]bool{
-		{Receiver: "b", Doubted: "a"}: true,
-		{Receiver: "b", Doubted: "b"}: false, // it has just been found equal
-		{Receiver: "b"}:               false,
-		{Receiver: "c", Doubted: "a"}: false,
+		{Receiver: "b", Doubted: "a"}:            true,
+		{Receiver: "b", Doubted: "b"}:            false, // it has just been found equal
+		{Receiver: "b", Cleared: "b", Doubts: 1}: false, // the doubt has ended between two polls
+		{Receiver: "b"}:                          false,
+		{Receiver: "c", Doubted: "a"}:            true,
+		{Receiver: "c", Doubts: 1}:               true, // it was down during the doubt
+		{Receiver: "b", Doubted: "b", Doubts: 1}: false,
 	} {
 		w := watcherOf(t, "b")
 		w.cfg.DataDir = t.TempDir()
 		w.inheritSuspicion(&raftfsm.State{External: &source}, "b")
 		if _, found := datadir.ReadSuspicion(w.cfg.DataDir); found != want {
 			t.Errorf("with %+v, b is suspected: %t", source, found)
+		}
+	}
+}
+
+func TestMissedDoubtCountsOnceAfterTheCutover(t *testing.T) {
+	w := watcherOf(t, "b")
+	s := &raftfsm.State{FormerExternal: &raftfsm.ExternalSource{Doubts: 2}}
+	for _, want := range []bool{true, false} {
+		w.cfg.DataDir = t.TempDir()
+		w.inheritSuspicion(s, "b")
+		if _, found := datadir.ReadSuspicion(w.cfg.DataDir); found != want {
+			t.Errorf("b is suspected: %t, want %t", found, want)
 		}
 	}
 }

@@ -4,6 +4,7 @@ package status
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"ha/internal/coded"
@@ -46,6 +47,9 @@ func (b *statusBuilder) reviewAdvice(code, node string, next advice) advice {
 	if b.isGone(m) {
 		return waitAdvice("wait: " + m.Name + " is being removed")
 	}
+	if b.external != nil && strings.Contains(next.text, "ha rebuild") {
+		return b.insteadOfRebuild(code)
+	}
 	if member && next.wait && b.waitsForResume(code, m) {
 		return advice{text: "run `ha resume`: while failover is paused, the primary is neither restarted nor replaced"}
 	}
@@ -74,6 +78,17 @@ func (b *statusBuilder) reviewAdvice(code, node string, next advice) advice {
 		return advice{text: instead}
 	}
 	return next
+}
+
+// insteadOfRebuild returns the advice for a member that cannot be rebuilt, because the cutover has not happened yet.
+func (b *statusBuilder) insteadOfRebuild(code string) advice {
+	switch {
+	case code != coded.CodeUnverified:
+		return advice{text: raftfsm.NoRebuildBeforeCutover}
+	case b.State.DoubtsSource():
+		return advice{text: "first compare " + b.primary.Name + " with the source: ha verify --data --user ACCOUNT --password-file FILE"}
+	}
+	return advice{text: "wait for the comparison. If it finds a difference, " + raftfsm.NoRebuildBeforeCutover}
 }
 
 // waitsForResume reports whether an issue of a node lasts until a failover that cannot start because failover is paused.

@@ -118,10 +118,14 @@ func (r *receiver) set(statement string) {
 }
 
 // write suspends the agent, which would make the server read-only and kill the session.
-func (r *receiver) write(statement string) {
+func (r *receiver) write(statement string) { r.writeInSession(statement) }
+
+func (r *receiver) writeInSession(statements ...string) {
 	r.must(r.agent.Process.Signal(syscall.SIGSTOP))
 	polltest.Eventually(r, 10*time.Second, "the agent is stopped", func() bool { return mysqltest.AllStopped(r.agent.Process.Pid) })
-	r.server.Exec("SET GLOBAL super_read_only = OFF", statement, "SET GLOBAL super_read_only = ON")
+	r.server.Exec("SET GLOBAL super_read_only = OFF")
+	inSession(r.T, r.server.Root, r.server.Version(), statements)
+	r.server.Exec("SET GLOBAL super_read_only = ON")
 	r.must(r.agent.Process.Signal(syscall.SIGCONT))
 }
 
@@ -144,7 +148,7 @@ func (r *receiver) memberReports(string) {
 	r.Helper()
 	polltest.Succeeds(r.T, 40*time.Second, "the end of "+r.reported, polltest.Described(func() (bool, string) {
 		_, said := r.try("status")
-		return !strings.Contains(said, r.reported), said
+		return !strings.Contains(said, "\n"+r.reported), said
 	}))
 }
 
@@ -242,4 +246,23 @@ func TestDifferenceFromTheSourceOutlivesTheReceiver(t *testing.T) {
 		_, said := r.try("status")
 		return strings.HasPrefix(said, "ok"), compared + said
 	}))
+}
+
+// The receiver passes a difference on to the other members, but not the repair that an operator makes without the binary log.
+//
+//ha:run mysql=long mariadb=long
+func TestRepairOfTheReceiverDoesNotClearTheOtherMembers(t *testing.T) {
+	r := newReceiver(t)
+	account := []string{"--user", "admin", "--password-file", r.file("password")}
+
+	r.onSource("SET sql_log_bin = 0", "INSERT INTO app.fit VALUES (501)")
+	if code, said := r.try(append([]string{"verify", "--data"}, account...)...); code == coded.ExitOK {
+		t.Fatalf("no difference is found: %s", said)
+	}
+	r.statusMatches("^degraded.*db2 may not have the data of 127")
+	r.addMember()
+	r.statusMatches("HA-UNVERIFIED db3")
+	r.writeInSession("SET sql_log_bin = 0", "INSERT INTO app.fit VALUES (501)")
+	r.exits(coded.ExitOK, append([]string{"cutover", "--dry-run"}, account...)...)
+	r.statusMatches("^degraded.*HA-UNVERIFIED db3.*first difference: app, .*fit")
 }
