@@ -308,7 +308,7 @@ func (d *decider) chooseReceiver() NodeID {
 	others := slices.DeleteFunc(d.s.DataMembers(), func(m Member) bool { return !fit(m) })
 	failed := func() bool { return n.Report != nil && (n.Report.Mysqld == MysqldDown || d.hangs(n)) }
 	if member && !m.barredFromAcks() && n.Age <= d.s.Policy.DeadAfter && !failed() {
-		// Choose another member if the current one may not be promoted, or if one of its threads has failed and
+		// Choose another member if the current one may not be promoted, or if its IO thread has failed and
 		// another member has more transactions.
 		promotable := func(o Member) bool { return m.NoPromote && !o.NoPromote }
 		more := func(o Member) bool {
@@ -318,11 +318,7 @@ func (d *decider) chooseReceiver() NodeID {
 			}
 			receiverFailed := r.Replica != nil && !r.Replica.IORunning && r.Replica.IOError != ""
 			other := applicable(d.v.Node(o.ID).Report)
-			if r.applierFailed() { // the other member may be about to fail at the same transaction
-				other = d.v.Node(o.ID).Report.Executed
-			}
-			hasMore := !other.Minus(d.writtenByMembers(other)).Minus(applicable(r)).IsEmpty()
-			return (receiverFailed || r.applierFailed()) && hasMore
+			return receiverFailed && !other.Minus(d.writtenByMembers(other)).Minus(r.Position()).IsEmpty()
 		}
 		others = slices.DeleteFunc(others, func(o Member) bool { return !promotable(o) && (!more(o) || o.NoPromote) })
 		if len(others) == 0 {

@@ -158,23 +158,13 @@ func TestDoubtAboutTheSourceOutlivesItsReceiver(t *testing.T) {
 }
 
 // A member whose applier has failed has often received the most.
-func TestReceiverIsAMemberThatCanApply(t *testing.T) {
-	for _, broken := range []NodeID{"a", "b"} {
-		m, v := externalCluster(t)
-		r := v.Node(broken).Report
-		r.Executed, r.Received = gtid.MustParse(uuidOld+":1-50"), gtid.MustParse(uuidOld+":1-200")
-		r.Replica.SQLRunning, r.Replica.SQLError = false, "Duplicate entry"
-		if broken != "a" {
-			v.Node("a").Report.Mysqld = MysqldDown
-		}
-		if next := newDecider(&m.State, &v).chooseReceiver(); next == broken {
-			t.Errorf("%s is chosen", next)
-		}
-	}
-
-	m, v := externalCluster(t) // the others would fail at the same transaction
-	v.Node("a").Report.Replica.SQLError = "Duplicate entry"
-	if next := newDecider(&m.State, &v).chooseReceiver(); next != "a" {
-		t.Errorf("%s is chosen, although it has no more than the receiver", next)
+func TestNextReceiverIsAMemberThatCanApply(t *testing.T) {
+	m, v := externalCluster(t)
+	broken := v.Node("b").Report
+	broken.Executed, broken.Received = gtid.MustParse(uuidOld+":1-50"), gtid.MustParse(uuidOld+":1-200")
+	broken.Replica.SQLRunning, broken.Replica.SQLError = false, "Duplicate entry"
+	v.Node("a").Report.Mysqld = MysqldDown
+	if next := newDecider(&m.State, &v).chooseReceiver(); next != "c" {
+		t.Errorf("%s is chosen", next)
 	}
 }
