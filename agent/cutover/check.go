@@ -73,7 +73,27 @@ func (c *cutoverCheck) skipComparison(s *raftfsm.State) {
 	}
 }
 
-// compareData compares this node's data with the external source's, and refuses unless they are equal.
+// comparedMembers returns the members that a cutover compares with the external source. The others have this node's log, and so its
+// rows, unless it has ever been in doubt: a repair may then have reached it alone, and a failover would lose those rows.
+func comparedMembers(s *raftfsm.State, self raftfsm.NodeID, r *raftfsm.Report) []raftfsm.Member {
+	everDoubted := s.SourceDoubts() > 0 || raftfsm.InDoubt(s, self, r)
+	return slices.DeleteFunc(s.DataMembers(), func(m raftfsm.Member) bool {
+		mayBePromoted := !m.Follower && !m.Maintained()
+		return m.ID != self && (!everDoubted || !mayBePromoted)
+	})
+}
+
+// nodesOf lists the nodes that have differences.
+func nodesOf(differences []api.Difference) string {
+	var names []string
+	for _, d := range differences {
+		names = append(names, d.Node)
+	}
+	slices.Sort(names)
+	return strings.Join(slices.Compact(names), ", ")
+}
+
+// compareData compares the cluster's data with the external source's, and refuses unless they are equal.
 func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error {
 	const skip = "to cut over without a comparison: --skip-verify"
 	if err := verify.CheckPrivileges(ctx, c.external, c.address); err != nil {
@@ -87,11 +107,18 @@ func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error 
 		}
 	})()
 	defer c.setCheck("")
-	me, _ := s.Member(c.ID)
-	comparer := verify.Comparer{Primary: c.address, Own: c.external, Others: []verify.Remote{{Name: me.Name, Addr: me.Address, Client: c.Streams}},
+	comparer := verify.Comparer{Primary: c.address, Own: c.external,
 		Progress: func(n api.VerifyNote) {
 			c.setCheck(fmt.Sprintf("comparing data: %d of %d tables, %d rows", n.Done, n.Total, n.Rows))
 		}}
+	report := c.LastReport()
+	for _, m := range comparedMembers(s, c.ID, &report) {
+		comparer.Others = append(comparer.Others, verify.Remote{Name: m.Name, Addr: m.Address, Client: c.Streams})
+	}
+	again := "try again"
+	if len(comparer.Others) > 1 {
+		again = "try again, and leave out a node that is down or broken with `ha maintenance NODE on`"
+	}
 	c.setCheck("comparing data")
 	began := time.Now()
 	first, err := comparer.Run(ctx)
@@ -100,22 +127,28 @@ func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error 
 		comparer.Tables = verify.Patterns(result.Open)
 		result, err = comparer.Run(ctx)
 	}
+	names := strings.Join(first.Nodes, ", ")
 	if err != nil {
-		return coded.Refused(coded.CodeNotReady, "%s could not be compared with %s: %w", me.Name, c.address, err).
-			WithHint("nothing has changed: try again; %s", skip)
+		return coded.Refused(coded.CodeNotReady, "%s could not be compared with %s: %w", names, c.address, err).
+			WithHint("nothing has changed: %s; %s", again, skip)
 	}
 	c.compared(ctx, began, result)
 	switch {
 	case len(result.Differences) > 0:
-		return coded.Refused(coded.CodeDataDiffer, "the data of %s differ from those of %s: %s", me.Name, c.address, coded.List(result.Differences)).
+		return coded.Refused(coded.CodeDataDiffer, "the data of %s differ from those of %s: %s",
+			nodesOf(result.Differences), c.address, coded.List(result.Differences)).
 			WithHint("%s still accepts writes, so treat its data as correct. "+
-				"Repair the replica, or rebuild it from that server; `ha verify --data --user ACCOUNT` lists all differences; %s", c.address, skip)
+				"Repair the node, or replace it; `ha verify --data --user ACCOUNT` lists all differences; %s", c.address, skip)
 	case len(result.Open) > 0:
 		return coded.Refused(coded.CodeNotReady, "some rows could not be compared: %s", coded.List(result.Open)).
-			WithHint("try again when fewer clients write; %s", skip)
+			WithHint("when fewer clients write, %s; %s", again, skip)
+	}
+	verb := "was"
+	if len(first.Nodes) > 1 {
+		verb = "were"
 	}
 	c.plan = append(c.plan,
-		fmt.Sprintf("%s was compared with %s: accounts, definitions and %d rows in %d tables are equal", me.Name, c.address, first.Rows, first.Tables))
+		fmt.Sprintf("%s %s compared with %s: accounts, definitions and %d rows in %d tables are equal", names, verb, c.address, first.Rows, first.Tables))
 	return nil
 }
 

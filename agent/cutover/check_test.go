@@ -81,3 +81,17 @@ func TestChangedSettings(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherMembersAreComparedAfterADoubt(t *testing.T) {
+	members := []raftfsm.Member{{ID: "a"}, {ID: "b"}, {ID: "follower", Follower: true}, {ID: "witness", Witness: true}}
+	for _, c := range []struct {
+		doubts    int
+		suspicion string
+		want      int
+	}{{0, "", 1}, {1, "", 2}, {0, "it has skipped a transaction", 2}} {
+		s := &raftfsm.State{Members: members, External: &raftfsm.ExternalSource{Receiver: "a", Doubts: c.doubts}}
+		if got := comparedMembers(s, "a", &raftfsm.Report{Suspicion: c.suspicion}); len(got) != c.want {
+			t.Errorf("with %+v, %d members are compared", c, len(got))
+		}
+	}
+}

@@ -50,7 +50,7 @@ type Service struct {
 // recordPause is the interval between attempts to record a cutover.
 const recordPause = 300 * time.Millisecond
 
-// Compared takes the result of a comparison of all this node's data with the external source's, and when it began.
+// Compared takes the result of a comparison of all data with the external source's, and when it began.
 type Compared func(ctx context.Context, began time.Time, result api.VerifyResult)
 
 // New returns the service that carries out `ha cutover` on this node.

@@ -69,7 +69,7 @@ func (w *Watcher) takeSuspicion(s *raftfsm.State, id raftfsm.NodeID) error {
 	return nil
 }
 
-// RecordSourceComparison acts on a comparison of all this node's data with the external source's, such as a cutover's.
+// RecordSourceComparison acts on a comparison of all data with the external source's, such as a cutover's.
 func (cp *Comparer) RecordSourceComparison(ctx context.Context, began time.Time, result api.VerifyResult) {
 	if svc := cp.service.Load(); svc != nil {
 		svc.recordExternalComparison(ctx, began, api.AskVerify{Outside: true}, result)

@@ -50,15 +50,17 @@ func (svc *service) verifyLoop(ctx context.Context) {
 	}
 }
 
-// question is what a comparison answers. Another mark or another primary makes that answer outdated.
+// question is what a comparison answers. If it changes, that answer is outdated.
 type question struct {
-	markedAt int64 // in Unix nanoseconds
-	primary  raftfsm.NodeID
+	markedAt     int64 // in Unix nanoseconds
+	primary      raftfsm.NodeID
+	doubtsSource bool // the receiver may still be repaired
 }
 
 func (svc *service) question() question {
 	mark, _ := datadir.ReadUnverified(svc.Config.MySQL.DataDir)
-	return question{mark.Written.UnixNano(), svc.Cluster.CachedState().Primary}
+	s := svc.Cluster.CachedState()
+	return question{markedAt: mark.Written.UnixNano(), primary: s.Primary, doubtsSource: s.DoubtsSource()}
 }
 
 // differsFrom reports whether this agent's last comparison was with the given primary, and has found a difference.

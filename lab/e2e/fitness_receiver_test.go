@@ -263,6 +263,8 @@ func TestRepairOfTheReceiverDoesNotClearTheOtherMembers(t *testing.T) {
 	r.addMember()
 	r.statusMatches("HA-UNVERIFIED db3")
 	r.writeInSession("SET sql_log_bin = 0", "INSERT INTO app.fit VALUES (501)")
-	r.exits(coded.ExitOK, append([]string{"cutover", "--dry-run"}, account...)...)
+	if code, said := r.try(append([]string{"cutover"}, account...)...); code != coded.ExitRefused || !strings.Contains(said, "the data of db3 differ") {
+		t.Fatalf("the cutover has exited with %d: %s", code, said)
+	}
 	r.statusMatches("^degraded.*HA-UNVERIFIED db3.*first difference: app, .*fit")
 }
