@@ -68,7 +68,7 @@ func (svc *service) Problems() (out []raftfsm.Problem) {
 		s := svc.Cluster.CachedState()
 		switch { // the advice is not in the mark, because that stays with the old data after a rebuild
 		case mark.Difference == "":
-		case s.DoubtsSource():
+		case s.DoubtsSource() && s.External.Receiver != svc.ID:
 			why += "; its rows may be the right ones, because " + s.Name(s.External.Receiver) + " may differ from the external source"
 		case s.External != nil:
 			why += "; " + raftfsm.NoRebuildBeforeCutover
