@@ -197,8 +197,12 @@ func TestCompare(t *testing.T) {
 		t.Errorf("missing privileges: %v, %v", missing, err)
 	}
 	reference = outside
+	got = compare()
+	if len(got.Open) > 0 {
+		t.Errorf("not compared with an outside source: %+v", got.Open)
+	}
 	var more []string
-	for _, d := range compare().Differences {
+	for _, d := range got.Differences {
 		if d.Schema != "app" && d.Schema != "dump" {
 			more = append(more, d.Object)
 		} else if !strings.Contains(printed.String(), d.Object) {
