@@ -59,11 +59,15 @@ func (s *relayFiles) list() ([]string, error) {
 // RelayPaths returns the paths of the relay logs, oldest first.
 func (s *Replica) RelayPaths() ([]string, error) { return s.relay.list() }
 
-// readRelay reads the relay log. It reads it again if the applier has purged a file meanwhile.
+// readRelay reads the relay log. It reads it again if the applier has purged a file meanwhile. A file that stays in
+// the index although it is gone, as after a crash, makes the log unreadable.
 func (s *relayFiles) readRelay(executed gtid.Set) (binlog.Relay, error) {
 	files, err := s.list()
 	for err == nil {
 		relay, unread := binlog.ReadRelay(files, executed)
+		if errors.Is(unread, fs.ErrNotExist) {
+			unread = fmt.Errorf("%w: %w", binlog.ErrUnreadable, unread)
+		}
 		before := files
 		if files, err = s.list(); unread == nil || slices.Equal(files, before) {
 			return relay, unread

@@ -236,3 +236,36 @@ func TestRelayLogWithTwoDomainsIsApplied(t *testing.T) {
 		t.Errorf("rows after the drain:\n%swant:\n%s", got, want)
 	}
 }
+
+// mysqld deletes its relay logs before it updates their index, so a crash can leave an index of files that are gone.
+// An acker then stays as it is. Any other replica can discard its channel, and fetches the rest again.
+//
+//ha:run mysql=long mariadb=test mariadb-11.8=long
+func TestIndexOfDeletedRelayLogs(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, 2*time.Minute)
+	for _, deleted := range []string{"the oldest", "all"} {
+		t.Log("deleted:", deleted)
+		must(t, r.Replica.Follow(ctx, p.Source(), true))
+		must(t, p.Insert(ctx, "before"))
+		mysqltest.CaughtUp(t, p, r)
+		logs, err := r.Replica.RelayPaths()
+		must(t, err)
+		must(t, r.Kill(ctx))
+		if deleted == "the oldest" {
+			logs = logs[:1]
+		}
+		for _, name := range logs {
+			must(t, os.Remove(name))
+		}
+		must(t, r.Server.Start(ctx))
+		if deleted == "all" && r.Replica.Follow(ctx, p.Source(), true) == nil {
+			t.Fatal("an acker follows without its relay logs")
+		}
+		must(t, r.Replica.DiscardReceived(ctx))
+		must(t, r.Replica.Follow(ctx, p.Source(), false))
+		must(t, p.Insert(ctx, "after"))
+		mysqltest.CaughtUp(t, p, r)
+	}
+}
