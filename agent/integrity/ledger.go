@@ -91,7 +91,7 @@ func (w *Watcher) compareAfterDamage(s *raftfsm.State) {
 
 // saveLoop writes the ledger to disk. It runs in its own goroutine, so that a stalled disk does not delay the checks.
 func (w *Watcher) saveLoop(ctx context.Context) {
-	saved, at := w.findings(), time.Now()
+	saved, at := w.loaded, time.Now()
 	for ctx.Err() == nil {
 		select {
 		case <-w.save:

@@ -73,8 +73,9 @@ type Config struct {
 
 // Watcher watches one server for changes that bypass the binary log. Create it with New, and call Run once.
 type Watcher struct {
-	cfg  Config
-	save chan struct{}
+	cfg    Config
+	save   chan struct{}
+	loaded ledger // what New read from the file
 
 	polling     sync.Mutex // held during a poll; guards lastLoader and wasSkipping
 	lastLoader  time.Time  // when a session with sql_log_bin=0 was last seen
@@ -99,6 +100,7 @@ func New(cfg Config) *Watcher {
 	if err != nil {
 		cfg.Log.Warn("cannot read the file that records changes that bypassed the binary log: the data will be compared", "err", err)
 	}
+	w.loaded = w.ledger
 	if w.ledger.Break != nil {
 		w.beginLoad()
 	}

@@ -216,3 +216,19 @@ func TestRewriteIsSeenAfterARestart(t *testing.T) {
 		t.Errorf("%+v", l.Position)
 	}
 }
+
+// The goroutine that saves the ledger may begin after the first change.
+func TestChangeBeforeTheSaverBeginsIsSaved(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "history.json")
+	w := New(Config{File: file, Log: slog.New(slog.DiscardHandler)})
+	w.update(func(l *ledger) { l.Break = &raftfsm.Break{Code: coded.CodeGTIDReset} })
+	ctx, cancel := context.WithCancel(t.Context())
+	var saver sync.WaitGroup
+	defer saver.Wait()
+	defer cancel()
+	saver.Go(func() { w.saveLoop(ctx) })
+	polltest.Eventually(t, 10*time.Second, "the break is saved", func() bool {
+		l, _ := readLedger(file)
+		return l.Break != nil
+	})
+}
