@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -16,6 +17,7 @@ import (
 	"ha/api/locate"
 	"ha/internal/coded"
 	"ha/internal/wait"
+	"ha/raftfsm"
 )
 
 // Add creates a node with an empty mysqld and returns once its agent has been started.
@@ -105,7 +107,7 @@ func (s *Sandbox) startAgent(n Node) (started bool, err error) {
 }
 
 // Start starts a node's agent if it is stopped, and waits until the agent and its mysqld run. If mysqld
-// cannot start until a majority of agents is up, Start returns without waiting. note describes the result.
+// cannot start until other agents are up, Start returns without waiting. note describes the result.
 // With [RouterName], it starts the router.
 func (s *Sandbox) Start(ctx context.Context, name string) (note string, err error) {
 	release, err := s.lock()
@@ -131,18 +133,26 @@ func (s *Sandbox) startNode(ctx context.Context, name string) (note string, err 
 	if !started && (n.Witness || len(s.find(name, "mysqld")) > 0) {
 		return name + " is already running", nil
 	}
+	lastNotHeld := time.Now()
 	for {
 		if err := s.checkExited(n); err != nil {
 			return "", err
 		}
 		st, err := s.Status(ctx)
 		i := slices.IndexFunc(st.Nodes, func(ns api.NodeStatus) bool { return ns.Name == name })
+		awaited := awaitedAgents(st)
+		held := i >= 0 && st.Nodes[i].Mysqld == raftfsm.MysqldDown && len(awaited) > 0
+		if !held {
+			lastNotHeld = time.Now()
+		}
 		switch {
 		case err != nil || i < 0 || st.Nodes[i].Agent != "up":
 		case n.Witness || st.Nodes[i].Mysqld == "running" && len(s.find(name, "mysqld")) > 0:
 			return name + " runs", nil
 		case st.Health == api.HealthNoQuorum:
 			return "the agent of " + name + " runs; its mysqld waits for a majority of agents", nil
+		case time.Since(lastNotHeld) > heldAfter:
+			return "the agent of " + name + " runs; its mysqld waits for a new primary: start " + strings.Join(awaited, ", "), nil
 		}
 		if !wait.Sleep(ctx, pollEvery) {
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
@@ -152,6 +162,23 @@ func (s *Sandbox) startNode(ctx context.Context, name string) (note string, err 
 			return "", ctx.Err()
 		}
 	}
+}
+
+// heldAfter is how long an agent must leave its mysqld down before that counts as intended. A former primary stays down
+// until the failover has ended.
+const heldAfter = 3 * time.Second
+
+// awaitedAgents returns the names of the stopped agents of a cluster that has no primary.
+func awaitedAgents(st api.Status) (names []string) {
+	if st.Health != api.HealthNoPrimary {
+		return nil
+	}
+	for _, n := range st.Nodes {
+		if n.Agent != "up" {
+			names = append(names, n.Name)
+		}
+	}
+	return names
 }
 
 // Targets of [Sandbox.Kill].

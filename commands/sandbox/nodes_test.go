@@ -19,6 +19,7 @@ import (
 	"ha/api"
 	"ha/api/locate"
 	"ha/internal/wire"
+	"ha/raftfsm"
 )
 
 // startFakeAgent starts a process with the command line of a node's agent, until the test ends.
@@ -138,5 +139,18 @@ func TestUpIgnoresRemovedNode(t *testing.T) {
 				t.Errorf("progress %q, error %v", got, err)
 			}
 		})
+	}
+}
+
+// A former primary's mysqld stays down until the failover has ended, and the failover may need a node that is stopped.
+func TestStartDoesNotWaitForAFailoverThatNeedsAnotherNode(t *testing.T) {
+	s, _ := fakeCluster(t, func(st *api.Status) {
+		st.Health = api.HealthNoPrimary
+		st.Nodes = []api.NodeStatus{{Name: "n1", Agent: "up", Mysqld: raftfsm.MysqldDown}, {Name: "n2", Agent: "up"}, {Name: "n3", Agent: "down"}}
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	if note, err := s.startNode(ctx, "n1"); err != nil || !strings.HasSuffix(note, "waits for a new primary: start n3") {
+		t.Errorf("note %q, error %v", note, err)
 	}
 }
