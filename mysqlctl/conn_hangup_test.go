@@ -123,14 +123,21 @@ func TestStartTimeoutExtendsWithProgress(t *testing.T) {
 	must(t, n.Kill(long))
 	ctx, cancel = n.Process.Starting(long, 2*time.Second)
 	defer cancel()
+	frozen := make(chan struct{})
 	go func() {
-		for n.Process.PID() == 0 && long.Err() == nil {
+		defer close(frozen)
+		for n.Process.PID() == 0 {
+			if ctx.Err() != nil { // on an overloaded machine, the time can be up before mysqld is launched
+				return
+			}
 			time.Sleep(time.Millisecond)
 		}
 		n.Freeze()
 	}()
 	began = time.Now()
 	err := n.Start(ctx)
+	cancel()
+	<-frozen
 	if err == nil || !strings.Contains(err.Error(), "mysqld has done nothing for 2s") || time.Since(began) > 20*time.Second {
 		t.Errorf("after %s: %v", time.Since(began), err)
 	}
