@@ -221,7 +221,9 @@ func (e *e2e) check() {
 	if !v.OK() {
 		e.Errorf("rows were lost, or two servers acknowledged: %s", v)
 	}
-	e.Log(v)
+	if !e.Failed() { // the summary of a run shows a failed test's last message as the cause
+		e.Log(v)
+	}
 }
 
 // takenOver waits for the first row that another server acknowledges.

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -23,8 +22,12 @@ func TestRebuildFromRebuiltDonor(t *testing.T) {
 		if code, out := e.try("rebuild", "--node", n.Name, "--from", donor); code != coded.ExitOK {
 			t.Fatalf("rebuild of %s from %s: exit %d\n%s", n.Name, donor, code, out)
 		}
-		if log, err := os.ReadFile(filepath.Join(e.NodeDir(n.Name), "agent.log")); err != nil || strings.Contains(string(log), "rebuild failed") {
-			t.Errorf("the first attempt for %s failed, or its log is missing: %v", n.Name, err)
+		log, err := os.ReadFile(e.AgentLog(n.Name))
+		e.must(err)
+		for line := range strings.Lines(string(log)) {
+			if strings.Contains(line, "rebuild failed") {
+				t.Errorf("the first attempt to rebuild %s from %s failed: %s", n.Name, donor, line)
+			}
 		}
 		donor = n.Name
 	}

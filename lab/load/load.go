@@ -93,7 +93,7 @@ func CreateTable(ctx context.Context, servers []Server) error {
 		if err == nil {
 			return nil
 		}
-		errs = append(errs, fmt.Errorf("%s: %w", s.Name, err))
+		errs = append(errs, fmt.Errorf("create the load's table on %s: %w", s.Name, err))
 	}
 	return errors.Join(errs...)
 }
