@@ -281,6 +281,7 @@ func TestOldPrimaryComesBackWithATail(t *testing.T) {
 	needsTwoReplicas(t)
 	e := newE2E(t, "127.0.56.0")
 	e.ha("config", "set", "availability=strict") // so that commits wait indefinitely
+	e.ha("config", "set", "lease=1m")            // so that the primary does not fence itself while the other agents are frozen
 	waiting := loggedNotCommitted
 	if mysqltest.OnMariaDB(t) { // it logs only two groups of commits while the first one waits
 		waiting = committing
