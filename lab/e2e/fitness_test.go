@@ -100,7 +100,13 @@ var unfitRows = []struct {
 		replica.renew},
 	{"lacks a schema, which only the command's own check finds", "no no yes no no yes no no",
 		func(r replica) { r.onSource("SET sql_log_bin = 0", "CREATE DATABASE unlogged") },
-		func(r replica) { r.onSource("SET sql_log_bin = 0", "DROP DATABASE unlogged") }},
+		func(r replica) {
+			r.onSource("SET sql_log_bin = 0", "DROP DATABASE unlogged")
+			if m, ok := r.(*member); ok { // or else this finding would cause the refusals of the next row
+				m.awaitFit(m.node)
+				m.awaitFit(m.other)
+			}
+		}},
 	{"lacks the rows of a dump of its own tables", "no no yes no no yes no no",
 		func(r replica) { r.onSource(dumpBegins, dumpNoLog, "INSERT INTO app.fit VALUES (77)") },
 		replica.renew},
@@ -227,17 +233,25 @@ func (m *member) promoteBriefly() {
 	}
 }
 
+// isFit reports whether the cluster knows nothing against a switchover to the node.
+func (m *member) isFit(node string) (bool, string) {
+	return m.succeeds("switchover", "--to", node, "--dry-run")
+}
+
+func (m *member) awaitFit(node string) {
+	m.eventually(time.Minute, node+" is fit again", func() (bool, string) { return m.isFit(node) })
+}
+
 // renew rebuilds each replica that could not be promoted.
 func (m *member) renew() {
 	for _, node := range []string{m.node, m.other} {
-		fit := func() (bool, string) { return m.succeeds("switchover", "--to", node, "--dry-run") }
 		m.eventually(2*time.Minute, "the rebuild of "+node, func() (bool, string) {
-			if ok, _ := fit(); ok {
+			if ok, _ := m.isFit(node); ok {
 				return true, ""
 			}
 			return m.succeeds("rebuild", "--node", node, "--from", m.primary, "--wait", "50s")
 		})
-		m.eventually(time.Minute, node+" is fit again", fit)
+		m.awaitFit(node)
 		kept, _ := filepath.Glob(filepath.Join(m.NodeDir(node), "data.kept-*"))
 		for _, dir := range kept { // three kept directories block further rebuilds
 			if err := os.RemoveAll(dir); err != nil {
@@ -293,7 +307,7 @@ func (m *member) replaced(fit bool) (bool, string) {
 		return false, ""
 	}
 	m.eventually(3*time.Minute, "the automatic rebuild of "+m.node, func() (bool, string) {
-		if ok, _ := m.succeeds("switchover", "--to", m.node, "--dry-run"); ok {
+		if ok, _ := m.isFit(m.node); ok {
 			return true, ""
 		}
 		m.wait(time.Second)
