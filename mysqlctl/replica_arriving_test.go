@@ -124,7 +124,9 @@ func TestReplicaWaitsWhileSourceScansLogs(t *testing.T) {
 	link := linkTo(t, src, func(server, client net.Conn) {
 		for b := make([]byte, 64<<10); ; {
 			n, err := client.Read(b)
-			if n > 4 && (b[4] == 0x1e || b[4] == 0x12) { // COM_BINLOG_DUMP_GTID, or MariaDB's COM_BINLOG_DUMP
+			// Only a command has the sequence number 0. The encrypted password of the login can begin with any byte.
+			isCommand := n > 4 && b[3] == 0
+			if isCommand && (b[4] == 0x1e || b[4] == 0x12) { // COM_BINLOG_DUMP_GTID, or MariaDB's COM_BINLOG_DUMP
 				time.Sleep(looking)
 			}
 			if _, bad := server.Write(b[:n]); bad != nil || err != nil {
