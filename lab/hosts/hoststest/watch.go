@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -69,13 +70,26 @@ func (c *cluster) Status(ctx context.Context) (st api.Status, err error) {
 func (c *cluster) Root(node string) (*sql.DB, error) {
 	for _, pid := range c.PIDs(node, hosts.Mysqld) {
 		cmdline, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // empty if the process has exited
-		if _, rest, ok := strings.Cut(string(cmdline), "\x00--socket="); ok {
-			socket, _, _ := strings.Cut(rest, "\x00")
-			socket = strings.Replace(socket, "/var/run/", "/run/", 1) // an absolute link would lead out of the host
+		if socket := memberSocket(string(cmdline)); socket != "" {
 			return sql.Open(mysqltest.Driver, "root@unix("+c.byNode[node].Path(socket)+")/")
 		}
 	}
 	return nil, fmt.Errorf("%s has no mysqld with a socket", node)
+}
+
+// memberSocket returns the socket in the command line of a member's mysqld. It returns "" for the temporary server
+// that a restore or a rebuild starts beside it.
+func memberSocket(cmdline string) string {
+	args := strings.Split(cmdline, "\x00")
+	if slices.Contains(args, "--skip-networking") {
+		return ""
+	}
+	for _, arg := range args {
+		if socket, found := strings.CutPrefix(arg, "--socket="); found {
+			return strings.Replace(socket, "/var/run/", "/run/", 1) // an absolute link would lead out of the host
+		}
+	}
+	return ""
 }
 
 // PIDs returns a host's processes of a kind.
