@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ha/api"
+	"ha/internal/coded"
 	"ha/internal/polltest"
 	"ha/lab/load"
 	"ha/mysqlctl/gtid"
@@ -21,6 +22,10 @@ const maxStaleness = 5*time.Second + 1500*time.Millisecond
 
 // settleTimeout is how long settings may take to follow a change of the ack set.
 const settleTimeout = 10 * time.Second
+
+// agentProbation is how long an agent must run after repeated crashes before it acknowledges again, plus the time
+// that its next report may take.
+const agentProbation = 15*time.Second + 2*time.Second
 
 // Verdict is what the checks found after a fault.
 type Verdict struct {
@@ -110,6 +115,9 @@ func (s *Scene) checkGTIDs(ctx context.Context, st api.Status) error {
 // AwaitSettings waits until semi-sync is set up as the policy says. A cluster is healthy before that, while mysqld
 // still acknowledges for an agent that has just started.
 func (s *Scene) AwaitSettings(ctx context.Context) error {
+	if err := s.awaitStableAgents(ctx); err != nil {
+		return err
+	}
 	_, err := polltest.Until(ctx, settleTimeout, func() error {
 		// An acker that lags far behind leaves the ack set and rejoins it.
 		st, err := s.AwaitHealthy(ctx, settleTimeout)
@@ -117,6 +125,20 @@ func (s *Scene) AwaitSettings(ctx context.Context) error {
 			return err
 		}
 		return errors.Join(s.checkSettings(ctx, st), s.checkAgentsAck(ctx, st))
+	})
+	return err
+}
+
+// awaitStableAgents waits while the status says that mysqld acknowledges because its agent has crashed repeatedly.
+func (s *Scene) awaitStableAgents(ctx context.Context) error {
+	_, err := polltest.Until(ctx, agentProbation, func() error {
+		st, err := s.Status(ctx)
+		for _, issue := range st.Issues {
+			if issue.Code == coded.CodeAgentAcks && strings.Contains(issue.Text, "crashed repeatedly") {
+				return fmt.Errorf("(vii) %s", issue.Text)
+			}
+		}
+		return err
 	})
 	return err
 }
