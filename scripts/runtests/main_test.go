@@ -182,6 +182,46 @@ func TestRecord(t *testing.T) {
 	s.expect("run report", false, "MISSING: ./a none: TestSkips TestAllPartsSkip\n", "MISSING: ./a none LARGE=1: TestLargeSkips")
 }
 
+func TestLabCodeAffectsOnlyTheTestsThatCanBuildIt(t *testing.T) {
+	const tests = `package c
+import ("testing"; _ "sample/lab/imported")
+func TestPlain(*testing.T) {}
+func TestNames(t *testing.T) { t.Log("sample/lab/tools/one") }
+func TestNamesParent(t *testing.T) { t.Log("sample/lab/tools/" + t.Name()) }
+func TestMake(t *testing.T) { t.Log("make") }
+`
+	files := map[string]string{
+		"lab/c/c_test.go":       tests,
+		"lab/c/run.sh":          "",
+		"lab/imported/code.go":  "package imported\nconst program = \"sample/lab/helper\"\n",
+		"lab/helper/main.go":    "package main\n",
+		"lab/library/code.go":   "package library\n",
+		"lab/tools/one/main.go": "package main\nimport _ \"sample/lab/library\"\n",
+		"lab/tools/two/main.go": "package main\n",
+		"lab/unrelated/main.go": "package main\n",
+		"product/code.go":       "package product\n",
+	}
+	s := newSample(t)
+	for name, text := range files {
+		s.write(name, text)
+	}
+	s.packages, s.resume = []string{"./lab/c"}, true
+	s.expect("run report", true, "4 passed")
+	for name, missing := range map[string]string{
+		"product/code.go":       "TestPlain TestNames TestNamesParent TestMake",
+		"lab/c/run.sh":          "TestPlain TestNames TestNamesParent TestMake",
+		"lab/imported/code.go":  "TestPlain TestNames TestNamesParent TestMake",
+		"lab/helper/main.go":    "TestPlain TestNames TestNamesParent TestMake",
+		"lab/library/code.go":   "TestNames TestNamesParent TestMake",
+		"lab/tools/two/main.go": "TestNamesParent TestMake",
+		"lab/unrelated/main.go": "TestMake",
+	} {
+		s.write(name, files[name]+"// changed\n")
+		s.expect("report", false, "MISSING: ./lab/c none: "+missing+"\n")
+		s.write(name, files[name])
+	}
+}
+
 func TestPassBeforeACrashDoesNotHideWhatItRead(t *testing.T) {
 	const tests = `package c
 import ("os"; "testing")

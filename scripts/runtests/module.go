@@ -14,7 +14,7 @@ import (
 
 // goPackage is a part of what go list prints.
 type goPackage struct {
-	ImportPath, Dir                    string
+	Name, ImportPath, Dir              string
 	GoFiles, EmbedFiles                []string
 	TestGoFiles, XTestGoFiles          []string
 	TestEmbedFiles, XTestEmbedFiles    []string
@@ -63,13 +63,19 @@ func readModule(ctx context.Context) (*module, error) {
 }
 
 // compiledFiles returns the files of the module that go into a package's test binary, except its test files.
-func (m *module) compiledFiles(pkg string) (files []string) {
+func (m *module) compiledFiles(pkg string) []string {
 	p := m.packages[pkg]
+	files := m.filesOf(slices.Concat([]string{p.ImportPath}, p.TestImports, p.XTestImports))
 	for _, name := range slices.Concat(p.TestEmbedFiles, p.XTestEmbedFiles) {
 		files = append(files, filepath.Join(pkg, name))
 	}
+	return files
+}
+
+// filesOf returns the files of the module that are compiled for these import paths.
+func (m *module) filesOf(imports []string) (files []string) {
 	seen := map[string]bool{}
-	for imports := slices.Concat([]string{p.ImportPath}, p.TestImports, p.XTestImports); len(imports) > 0; imports = imports[1:] {
+	for imports = slices.Clone(imports); len(imports) > 0; imports = imports[1:] {
 		dir, own := m.byImport[imports[0]]
 		if !own || seen[dir] {
 			continue

@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -22,7 +23,8 @@ import (
 type record struct {
 	*module
 	files    map[string]string // a hash of each file that git does not ignore, and the entries of each directory
-	programs []string          // the files that can affect a test that starts programs
+	programs []string          // the files that can affect any test that starts programs
+	labCode  map[string]string // the text of the Go files in lab/, apart from tests
 	versions map[string]string // of the servers
 	compiled map[string]string // a hash of the compiled files of each package's tests
 }
@@ -36,7 +38,13 @@ func openRecord(ctx context.Context, m *module, s selection) (*record, error) {
 	if err != nil {
 		return nil, err
 	}
-	rec := &record{module: m, files: map[string]string{}, versions: map[string]string{}, compiled: map[string]string{}}
+	rec := &record{
+		module:   m,
+		files:    map[string]string{},
+		labCode:  map[string]string{},
+		versions: map[string]string{},
+		compiled: map[string]string{},
+	}
 	for _, name := range slices.Sorted(strings.SplitSeq(list, "\x00")) {
 		if text, err := os.ReadFile(name); err == nil { // otherwise it was deleted
 			rec.addFile(name, string(text))
@@ -64,9 +72,36 @@ func (rec *record) addFile(name, text string) {
 		}
 	}
 	belongsToTest := strings.HasSuffix(name, "_test.go") || strings.Contains("/"+name, "/testdata/")
-	if !belongsToTest && !strings.HasSuffix(name, ".md") && !strings.HasPrefix(name, ".ci/") {
+	inLabPackage := strings.HasPrefix(name, "lab/") && rec.packages["./"+path.Dir(name)] != nil
+	switch {
+	case belongsToTest, strings.HasSuffix(name, ".md"), strings.HasPrefix(name, ".ci/"):
+	case inLabPackage && strings.HasSuffix(name, ".go"):
+		rec.labCode[name] = text
+	default:
 		rec.programs = append(rec.programs, name)
 	}
+}
+
+// labPrograms returns the import paths of the programs in lab/ that a test may build. Those are the ones whose path or
+// parent directory it names in a string, or all if it runs make.
+func (rec *record) labPrograms(pkg, source string) (programs []string) {
+	texts := []string{source}
+	for _, name := range rec.compiledFiles(pkg) {
+		texts = append(texts, rec.labCode[name])
+	}
+	mentions := func(value string) bool {
+		return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, strconv.Quote(value)) })
+	}
+	for _, dir := range slices.Sorted(maps.Keys(rec.packages)) {
+		p := rec.packages[dir]
+		if p.Name != "main" || !strings.HasPrefix(dir, "./lab/") {
+			continue
+		}
+		if mentions(p.ImportPath) || mentions(path.Dir(p.ImportPath)+"/") || mentions("make") {
+			programs = append(programs, p.ImportPath)
+		}
+	}
+	return programs
 }
 
 func (rec *record) hashFiles(names []string) string {
@@ -81,7 +116,7 @@ func (rec *record) hashFiles(names []string) string {
 var plainName = regexp.MustCompile(`^[a-z]{2}\w*$`)
 
 // inputs returns the hash of a run. reads are the files that its process has opened. What its child processes open is
-// unknown, so a test that starts programs depends on all files except tests and pages.
+// unknown, so a test that starts programs depends on all files except tests, pages and the lab's code that it cannot build.
 func (rec *record) inputs(r run, reads []string) string {
 	p := rec.tests[r.pkg]
 	source := p.shared + p.tests[r.test]
@@ -97,13 +132,15 @@ func (rec *record) inputs(r run, reads []string) string {
 		}
 	}
 	built := r.pkg
+	var labPrograms []string
 	if r.inLab() || strings.Contains(source, "exec.Command") {
-		built += " with all programs"
+		labPrograms = rec.labPrograms(r.pkg, source)
+		built += fmt.Sprint(" with programs ", labPrograms)
 	}
 	if rec.compiled[built] == "" {
 		files := append(rec.compiledFiles(r.pkg), "go.mod", "go.sum")
 		if built != r.pkg {
-			files = append(files, rec.programs...)
+			files = slices.Concat(files, rec.programs, rec.filesOf(labPrograms))
 		}
 		for name := range rec.files {
 			if strings.HasPrefix(name, path.Join(r.pkg, "testdata")+"/") {
