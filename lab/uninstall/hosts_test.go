@@ -19,6 +19,7 @@ import (
 	"ha/internal/wait"
 	"ha/lab/hosts"
 	"ha/lab/hosts/hoststest"
+	"ha/lab/stage"
 )
 
 var (
@@ -45,7 +46,11 @@ func bootHosts(t *testing.T, names ...string) (all []*host) {
 	if *root == "" {
 		t.Skip("needs root and a root directory: see -root")
 	}
-	files := map[string]string{"/usr/local/bin/ha": "../../ha"}
+	binary := filepath.Join(t.TempDir(), "ha")
+	if err := stage.Build(t.Context(), binary, "ha"); err != nil {
+		t.Fatal(err)
+	}
+	files := map[string]string{"/usr/local/bin/ha": binary}
 	for _, unit := range []string{"ha.service", "ha-step-down.service"} {
 		files["/etc/systemd/system/"+unit] = "../../deploy/systemd/" + unit
 	}
