@@ -96,7 +96,7 @@ cover: ## write the coverage of the tests that need no server to artifacts/cover
 
 VULNDB ?= https://vuln.go.dev
 vulncheck: ## look for known vulnerabilities that the binary can reach; option: VULNDB
-	CGO_ENABLED=0 go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -db '$(VULNDB)' .
+	CGO_ENABLED=0 go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -db '$(VULNDB)' .
 
 SEED ?= 1
 RUNS ?= 10000

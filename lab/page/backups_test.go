@@ -36,7 +36,7 @@ func TestBackupsAndRouters(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, shown)
 		}
 	}
-	got := get[[]int](p, `[...document.querySelectorAll("#timeline span")].flatMap(e =>
+	got := p.get[[]int](`[...document.querySelectorAll("#timeline span")].flatMap(e =>
 		[e.offsetLeft, e.offsetWidth].map(px => Math.round(100 * px / e.parentElement.offsetWidth)))`)
 	if want := []int{0, 1, 20, 30, 55, 35}; !slices.Equal(got, want) {
 		t.Errorf("the ranges' starts and lengths are %v percent, want %v", got, want)

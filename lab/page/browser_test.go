@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/runtime"
@@ -41,7 +40,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	options := []chromedp.ExecAllocatorOption{chromedp.ExecPath(path), chromedp.UserDataDir(profile), chromedp.WSURLReadTimeout(time.Minute)}
+	options := []chromedp.ExecAllocatorOption{chromedp.ExecPath(path), chromedp.UserDataDir(profile)}
 	for _, flag := range []string{"headless", "disable-gpu", "disable-quic", "no-first-run", "disable-background-networking", "disable-component-update", "disable-sync"} {
 		options = append(options, chromedp.Flag(flag, true))
 	}
@@ -51,7 +50,7 @@ func TestMain(m *testing.M) {
 	allocator, end := chromedp.NewExecAllocator(context.Background(), options...)
 	var stop context.CancelFunc
 	browser, stop = chromedp.NewContext(allocator)
-	err = chromedp.Run(browser)
+	err = chromedp.Do(browser)
 	code := 1
 	if err == nil {
 		code = m.Run()
@@ -85,18 +84,22 @@ func open(t *testing.T, url string, width, height int64, scheme string) *tab {
 	ctx, stop := chromedp.NewContext(ctx, chromedp.WithTargetID(window(ctx, t)))
 	t.Cleanup(stop)
 	p := &tab{t: t, ctx: ctx}
-	chromedp.ListenTarget(ctx, func(event any) {
+	err := chromedp.Listen(ctx, func(event any) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		switch e := event.(type) {
 		case *runtime.EventExceptionThrown:
-			p.faults = append(p.faults, e.ExceptionDetails.Error())
+			thrown := &chromedp.ExceptionError{ExceptionDetails: e.ExceptionDetails}
+			p.faults = append(p.faults, thrown.Error())
 		case *log.EventEntryAdded:
-			if e.Entry.Source != log.SourceNetwork { // an agent that is away is no fault of the page
+			if e.Entry.Source != log.EntrySourceNetwork { // an agent that is away is no fault of the page
 				p.faults = append(p.faults, e.Entry.Text)
 			}
 		}
 	})
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -104,29 +107,35 @@ func open(t *testing.T, url string, width, height int64, scheme string) *tab {
 			t.Error("the page: ", f)
 		}
 	})
-	p.do(emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}),
-		emulation.SetFocusEmulationEnabled(true),
-		device(width, height), chromedp.Navigate(url))
+	media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}
+	if _, err := chromedp.Call(ctx, emulation.SetEmulatedMedia, media); err != nil {
+		t.Fatal(err)
+	}
+	focus := emulation.SetFocusEmulationEnabledParams{Enabled: true}
+	if _, err := chromedp.Call(ctx, emulation.SetFocusEmulationEnabled, focus); err != nil {
+		t.Fatal(err)
+	}
+	p.do(device(width, height), chromedp.Navigate(url))
 	return p
 }
 
 // window creates a window in a new profile. Chromium refuses chromedp's own targets, which have none.
 func window(ctx context.Context, t *testing.T) target.ID {
 	t.Helper()
-	ctx = cdp.WithExecutor(ctx, chromedp.FromContext(browser).Browser)
-	profile, err := target.CreateBrowserContext().WithDisposeOnDetach(true).Do(ctx)
+	profile, err := chromedp.CallBrowser(ctx, target.CreateBrowserContext, target.CreateBrowserContextParams{DisposeOnDetach: new(true)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	id, err := target.CreateTarget("about:blank").WithBrowserContextID(profile).WithNewWindow(true).Do(ctx)
+	blank := target.CreateTargetParams{URL: "about:blank", BrowserContextID: profile.BrowserContextID, NewWindow: new(true)}
+	created, err := chromedp.CallBrowser(ctx, target.CreateTarget, blank)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return id
+	return created.TargetID
 }
 
 // device emulates a phone or desktop screen.
-func device(width, height int64) chromedp.Action {
+func device(width, height int64) chromedp.Action[chromedp.Void] {
 	options := []chromedp.EmulateViewportOption{chromedp.EmulateScale(2)}
 	if width < 600 {
 		options = append(options, chromedp.EmulateMobile)
@@ -134,26 +143,34 @@ func device(width, height int64) chromedp.Action {
 	return chromedp.EmulateViewport(width, height, options...)
 }
 
-func (p *tab) do(actions ...chromedp.Action) {
+func (p *tab) do(actions ...chromedp.Action[chromedp.Void]) {
 	p.t.Helper()
-	if err := chromedp.Run(p.ctx, actions...); err != nil {
+	if err := chromedp.Do(p.ctx, actions...); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
-// get evaluates JavaScript in a page.
-func get[T any](p *tab, script string) T {
+// run returns the result of an action.
+func (p *tab) run[T any](action chromedp.Action[T]) T {
 	p.t.Helper()
-	var out T
-	p.do(chromedp.Evaluate(script, &out))
-	return out
+	result, err := chromedp.Run(p.ctx, action)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return result
+}
+
+// get evaluates JavaScript in the page.
+func (p *tab) get[T any](script string) T {
+	p.t.Helper()
+	return p.run(chromedp.Evaluate[T](script))
 }
 
 // await waits until JavaScript is true.
 func (p *tab) await(script string) {
 	p.t.Helper()
-	if _, err := polltest.Until(p.t.Context(), waitTimeout, polltest.Described(func() (bool, string) { return get[bool](p, "!!("+script+")"), script })); err != nil {
-		p.t.Fatalf("%v\nthe page says:\n%s", err, get[string](p, "document.body.innerText"))
+	if _, err := polltest.Until(p.t.Context(), waitTimeout, polltest.Described(func() (bool, string) { return p.get[bool]("!!(" + script + ")"), script })); err != nil {
+		p.t.Fatalf("%v\nthe page says:\n%s", err, p.get[string]("document.body.innerText"))
 	}
 }
 
@@ -165,5 +182,5 @@ func (p *tab) says(title, text string) {
 
 func (p *tab) text(selector string) string {
 	p.t.Helper()
-	return strings.TrimSpace(get[string](p, fmt.Sprintf("document.querySelector(%q).innerText", selector)))
+	return strings.TrimSpace(p.get[string](fmt.Sprintf("document.querySelector(%q).innerText", selector)))
 }

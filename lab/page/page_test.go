@@ -63,13 +63,13 @@ func TestSituations(t *testing.T) {
 			for _, scheme := range []string{"light", "dark"} {
 				p := open(t, a.url(), 360, 780, scheme)
 				p.says(s.title, s.text)
-				if tone := get[string](p, "document.querySelector('#headline').dataset.tone"); tone != s.tone {
+				if tone := p.get[string]("document.querySelector('#headline').dataset.tone"); tone != s.tone {
 					t.Errorf("tone %q, want %q", tone, s.tone)
 				}
-				if wide := get[int](p, "document.documentElement.scrollWidth"); wide > 360 {
+				if wide := p.get[int]("document.documentElement.scrollWidth"); wide > 360 {
 					t.Errorf("it is %d px wide", wide)
 				}
-				for _, faint := range get[[]string](p, contrasts) {
+				for _, faint := range p.get[[]string](contrasts) {
 					t.Errorf("%s: %s", scheme, faint)
 				}
 				if *shots != "" {
@@ -83,8 +83,8 @@ func TestSituations(t *testing.T) {
 
 func (p *tab) picture(name string, width, height int64) {
 	p.t.Helper()
-	var png []byte
-	p.do(device(width, height), chromedp.CaptureScreenshot(&png))
+	p.do(device(width, height))
+	png := p.run(chromedp.CaptureScreenshot())
 	if err := os.WriteFile(filepath.Join(*shots, name+".png"), png, 0o644); err != nil {
 		p.t.Fatal(err)
 	}
@@ -116,8 +116,8 @@ func TestKeyboard(t *testing.T) {
 	var order []string
 	for range 5 {
 		p.do(chromedp.KeyEvent(kb.Tab))
-		order = append(order, get[string](p, "(document.activeElement.querySelector('b') || document.activeElement).textContent"))
-		if !get[bool](p, "getComputedStyle(document.activeElement).outlineStyle !== 'none'") {
+		order = append(order, p.get[string]("(document.activeElement.querySelector('b') || document.activeElement).textContent"))
+		if !p.get[bool]("getComputedStyle(document.activeElement).outlineStyle !== 'none'") {
 			t.Errorf("nothing shows that %s has the focus", order[len(order)-1])
 		}
 	}
@@ -134,9 +134,9 @@ func TestLive(t *testing.T) {
 	p := open(t, a.url(), 390, 844, "light")
 	p.says("Clients can write, but n3 is down", "")
 	p.do(chromedp.KeyEvent(kb.Tab+kb.Tab), chromedp.KeyEvent(kb.Enter)) // the details of n2
-	p.do(chromedp.Evaluate(`window.place = document.activeElement; window.advice = document.querySelector("#issues .next");
-		getSelection().selectAllChildren(advice); getSelection().toString()`, nil))
-	chosen := get[string](p, "getSelection().toString()")
+	p.do(chromedp.Evaluate[chromedp.Void](`window.place = document.activeElement; window.advice = document.querySelector("#issues .next");
+		getSelection().selectAllChildren(advice); getSelection().toString()`))
+	chosen := p.get[string]("getSelection().toString()")
 	if chosen == "" {
 		t.Fatal("nothing is selected")
 	}
@@ -152,20 +152,20 @@ func TestLive(t *testing.T) {
 	p.await("document.querySelector('#servers li').innerText.includes('n2')")
 	p.await("document.querySelector('#issues').innerText.includes('1m5s')")
 	const answers = "performance.getEntriesByType('resource').filter(e => e.name.includes('/v1/status')).length"
-	p.await(fmt.Sprintf("%s > %d", answers, get[int](p, answers)+1)) // it has been drawn again
-	if n := get[int](p, "document.querySelectorAll('#issues li').length"); n != 4 {
+	p.await(fmt.Sprintf("%s > %d", answers, p.get[int](answers)+1)) // it has been drawn again
+	if n := p.get[int]("document.querySelectorAll('#issues li').length"); n != 4 {
 		t.Errorf("%d issues are shown, and 4 are there", n)
 	}
-	if !get[bool](p, "place.isConnected && document.activeElement === place && place.parentElement.open") {
+	if !p.get[bool]("place.isConnected && document.activeElement === place && place.parentElement.open") {
 		t.Error("the focus is lost")
 	}
-	if now := get[string](p, "getSelection().toString()"); now != chosen {
+	if now := p.get[string]("getSelection().toString()"); now != chosen {
 		t.Errorf("%q was selected, and now %q", chosen, now)
 	}
 	if said := p.text("#said"); !strings.Contains(said, "No replica could take over") {
 		t.Errorf("a screen reader announces %q", said)
 	}
-	if live := get[string](p, "document.querySelector('#said').getAttribute('role')"); live != "status" {
+	if live := p.get[string]("document.querySelector('#said').getAttribute('role')"); live != "status" {
 		t.Errorf("role %q", live)
 	}
 }
@@ -196,11 +196,11 @@ func TestAgentGone(t *testing.T) {
 func TestHidden(t *testing.T) {
 	p := open(t, serve(t, recorded(t, "ok"), history(26*time.Hour)).url(), 390, 844, "light")
 	p.says("Clients can write", "Nothing is wrong")
-	p.do(chromedp.Evaluate(`Object.defineProperty(document, "hidden", { value: true });
+	p.do(chromedp.Evaluate[chromedp.Void](`Object.defineProperty(document, "hidden", { value: true });
 		window.titles = []; window.since = Date.now();
-		new MutationObserver(() => titles.push(document.title)).observe(document.head, { childList: true, subtree: true, characterData: true })`, nil))
+		new MutationObserver(() => titles.push(document.title)).observe(document.head, { childList: true, subtree: true, characterData: true })`))
 	p.await("Date.now() - since > 13000") // it asks each 10 s
-	if titles := slices.Compact(get[[]string](p, "titles")); !slices.Equal(titles, []string{"✓ Clients can write"}) {
+	if titles := slices.Compact(p.get[[]string]("titles")); !slices.Equal(titles, []string{"✓ Clients can write"}) {
 		t.Errorf("its title became %q", titles)
 	}
 }
@@ -251,13 +251,13 @@ func TestHostileNames(t *testing.T) {
 	p := open(t, serve(t, judged(st), events).url(), 360, 780, "light")
 	p.says("Clients can write, but "+name+" is being copied", name)
 	p.await("document.querySelector('#latest').innerText.includes('<img')")
-	if n := get[int](p, "document.querySelectorAll('img, main script, [onerror]').length"); n != 0 {
+	if n := p.get[int]("document.querySelectorAll('img, main script, [onerror]').length"); n != 0 {
 		t.Errorf("%d elements were made of names", n)
 	}
-	if get[bool](p, "'hurt' in window") {
+	if p.get[bool]("'hurt' in window") {
 		t.Error("a name was run")
 	}
-	if wide := get[int](p, "document.documentElement.scrollWidth"); wide > 360 {
+	if wide := p.get[int]("document.documentElement.scrollWidth"); wide > 360 {
 		t.Errorf("it is %d px wide", wide)
 	}
 }
