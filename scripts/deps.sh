@@ -569,10 +569,10 @@ get_chromium() {
 # --- Client libraries, on request ---------------------------------------------
 
 mysql2_version=3.27.0
+node_version=26
 
 get_clients() {
 	local absent=() root=$deps/mysql2 log=$deps/mysql2.log
-	command -v npm >/dev/null || absent+=(npm)
 	command -v javac >/dev/null || absent+=(default-jdk-headless)
 	php --ri pdo_mysql >/dev/null 2>&1 || absent+=(php-cli php-mysql)
 	/usr/bin/python3 -c 'import pymysql, cryptography' 2>/dev/null || absent+=(python3-pymysql python3-cryptography)
@@ -582,6 +582,12 @@ get_clients() {
 	[[ -e /usr/share/java/slf4j-nop.jar ]] || absent+=(libslf4j-java)
 	((${#absent[@]} == 0)) || install_packages "${absent[@]}"
 
+	local node_major
+	node_major=$(node -p 'parseInt(process.versions.node)' 2>/dev/null) || node_major=0
+	if ((node_major < node_version)) || ! command -v npm >/dev/null; then
+		lack Node.js "install Node.js $node_version or newer, with npm"
+		return
+	fi
 	[[ $(cat "$root/.version" 2>/dev/null) != "$mysql2_version" ]] || return 0
 	say "getting mysql2 $mysql2_version from npm into $root"
 	mkdir -p "$root"

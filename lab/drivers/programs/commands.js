@@ -1,8 +1,8 @@
 // Checks with mysql2; commands.go describes how they are run.
-const assert = require("assert");
-const fs = require("fs");
+const assert = require("node:assert");
+const fs = require("node:fs");
 const mysql = require("mysql2/promise");
-const { once } = require("events");
+const { once } = require("node:events");
 const env = process.env;
 
 async function connect() {

@@ -1,6 +1,6 @@
 // The mysql2 client; session.go describes its input and output.
 const mysql = require("mysql2/promise");
-const readline = require("readline");
+const readline = require("node:readline");
 const env = process.env;
 
 async function main() {
