@@ -129,10 +129,7 @@ func oneCluster(t *testing.T, agents []*runningAgent, n int) string {
 			if cluster == "" {
 				cluster, leader = st.cluster, st.leader
 			}
-			want := n
-			if want > 5 {
-				want = 5
-			}
+			want := min(n, 5)
 			if want%2 == 0 {
 				want--
 			}

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -19,9 +20,7 @@ func leafCommands(commands []*cli.Command, path ...string) map[string]*cli.Comma
 		if len(c.Subcommands) == 0 {
 			out[strings.Join(p, " ")] = c
 		}
-		for name, leaf := range leafCommands(c.Subcommands, p...) {
-			out[name] = leaf
-		}
+		maps.Copy(out, leafCommands(c.Subcommands, p...))
 	}
 	return out
 }

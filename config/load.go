@@ -41,8 +41,7 @@ func LoadPartial(path string) (Config, error) {
 			return c, coded.Usage("configuration %s: %s", path, strings.Join(wrong, "; ")).
 				WithHint("docs/reference/configuration.md shows every key with an example.")
 		}
-		var parse toml.ParseError
-		if errors.As(err, &parse) {
+		if parse, ok := errors.AsType[toml.ParseError](err); ok {
 			return c, coded.Usage("configuration %s is not valid TOML: %s",
 				path, secretText.ReplaceAllString(strings.TrimSpace(parse.ErrorWithPosition()), "${1}...")).
 				WithHint("docs/reference/configuration.md shows every key with an example.")
@@ -129,8 +128,8 @@ func Nearest(word string, candidates []string) string {
 	for _, c := range candidates {
 		d := distance(word, normalize(c))
 		// Also compare with the part of the key after the dot, so that "datadir" suggests mysql.data_dir.
-		if i := strings.LastIndexByte(c, '.'); i >= 0 && !strings.Contains(word, ".") {
-			d = min(d, distance(word, normalize(c[i+1:])))
+		if _, key, ok := strings.CutLast(c, "."); ok && !strings.Contains(word, ".") {
+			d = min(d, distance(word, normalize(key)))
 		}
 		if d < bestDistance || d == bestDistance && best == "" {
 			best, bestDistance = c, d

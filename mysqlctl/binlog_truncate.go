@@ -127,24 +127,24 @@ func (s *Binlogs) truncateTail(ctx context.Context, fl flavor.Flavor, keep gtid.
 		return s.planRollback(ctx, files, keep, inMemory)
 	}
 	// A log file that was just created has no Previous_gtids event yet, so the previous file is read instead.
-	for i := len(files) - 1; i >= 0; i-- {
-		t, err := binlog.ReadTail(ctx, files[i], keep, inMemory)
+	for i, file := range slices.Backward(files) {
+		t, err := binlog.ReadTail(ctx, file, keep, inMemory)
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return Truncation{}, ctx.Err()
 		case err != nil:
-			return Truncation{}, refuseUnreadable(fmt.Errorf("%s: %w", filepath.Base(files[i]), err))
+			return Truncation{}, refuseUnreadable(fmt.Errorf("%s: %w", filepath.Base(file), err))
 		case !t.Begun:
 			continue
 		case t.Lacking.IsEmpty():
-			return Truncation{File: files[i]}, nil
+			return Truncation{File: file}, nil
 		case t.Refused != nil:
-			return Truncation{}, fmt.Errorf("%w: %s: %w: %s", ErrNoTruncation, filepath.Base(files[i]), t.Refused, t.Lacking)
+			return Truncation{}, fmt.Errorf("%w: %s: %w: %s", ErrNoTruncation, filepath.Base(file), t.Refused, t.Lacking)
 		case i < len(files)-1:
 			return Truncation{}, fmt.Errorf("%w: %s contains %s, but only the last binary log can be truncated",
-				ErrNoTruncation, filepath.Base(files[i]), t.Lacking)
+				ErrNoTruncation, filepath.Base(file), t.Lacking)
 		}
-		return s.truncate(files[i], t)
+		return s.truncate(file, t)
 	}
 	return Truncation{}, fmt.Errorf("%w: no binary log", ErrNoTruncation)
 }

@@ -174,7 +174,7 @@ func sameTables(t *testing.T, a, b *mysqltest.Node) {
 	ask(columns)
 	ask("SELECT User, Host FROM mysql.user ORDER BY 1, 2")
 	ask("SELECT SCHEMA_NAME FROM information_schema.SCHEMATA ORDER BY 1")
-	for _, table := range strings.Fields(ask("SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'app' ORDER BY 1")) {
+	for table := range strings.FieldsSeq(ask("SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'app' ORDER BY 1")) {
 		if count := a.Value("SELECT COUNT(*) FROM app." + table); count < "9999" || len(count) < 4 {
 			ask("SELECT * FROM app." + table + " ORDER BY 1")
 		}

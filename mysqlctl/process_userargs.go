@@ -77,7 +77,7 @@ func printDefaults(ctx context.Context, mysqld string, args ...string) ([]string
 
 func printedArgs(out []byte) (args []string) {
 	_, list, _ := strings.Cut(string(out), "\n--")      // skip the introductory sentence that mysqld prints
-	for _, option := range strings.Split(list, " --") { // values may have spaces
+	for option := range strings.SplitSeq(list, " --") { // values may have spaces
 		if option = strings.TrimSpace(option); option != "" {
 			args = append(args, "--"+option)
 		}

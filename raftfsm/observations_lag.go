@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"ha/mysqlctl/gtid"
@@ -132,11 +133,11 @@ func (l *executedHistory) add(now time.Duration, set gtid.Set) {
 
 // lag returns the lag of a replica with the given executed set. If known is false, the real lag may be greater.
 func (l *executedHistory) lag(now time.Duration, set gtid.Set) (lag time.Duration, known bool) {
-	for i := len(l.samples) - 1; i >= 0; i-- {
-		if set.Contains(l.samples[i].set) {
+	for _, sample := range slices.Backward(l.samples) {
+		if set.Contains(sample.set) {
 			return lag, true
 		}
-		lag = now - l.samples[i].at
+		lag = now - sample.at
 	}
 	return lag, false
 }

@@ -66,11 +66,11 @@ func (m mark) encode() []byte {
 // decodeMark parses the content of a position file. ok is false if the content is incomplete or corrupt.
 func decodeMark(b []byte) (m mark, ok bool) {
 	s := strings.TrimRight(string(b), " \n")
-	i := strings.LastIndexByte(s, ' ')
-	if len(b) != markSize || i < 0 || s[i+1:] != fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(s[:i]))) {
+	fields, checksum, ok := strings.CutLast(s, " ")
+	if len(b) != markSize || !ok || checksum != fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(fields))) {
 		return m, false
 	}
-	_, err := fmt.Sscanf(s[:i], markFormat, &m.id, &m.term, &m.index, &m.last)
+	_, err := fmt.Sscanf(fields, markFormat, &m.id, &m.term, &m.index, &m.last)
 	return m, err == nil
 }
 

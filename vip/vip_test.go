@@ -516,8 +516,7 @@ func TestOpenRefuses(t *testing.T) {
 	} {
 		m, err := Open(Config{Addresses: []Address{{Addr: netip.MustParseAddr(c.addr), Interface: c.dev, Role: Primary}}})
 		got := ""
-		var e *coded.Error
-		if errors.As(err, &e) {
+		if e, ok := errors.AsType[*coded.Error](err); ok {
 			got = e.Code
 			t.Log(err)
 		} else if err == nil {

@@ -20,7 +20,7 @@ func TestOperatorDirectories(t *testing.T) {
 		dir := t.TempDir()
 		for _, name := range []string{"some", "some.log", "xtrabackup_x"} {
 			must(t, os.Mkdir(filepath.Join(dir, name), 0o750))
-			for _, file := range strings.Fields(files) {
+			for file := range strings.FieldsSeq(files) {
 				put(t, dir, map[string]string{name + "/" + file: ""})
 			}
 			if got := isOperatorFile(dir, name); got != want {

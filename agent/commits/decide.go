@@ -83,8 +83,8 @@ func (e evidence) committed(t *binlog.Authored, last gtid.Set, opened time.Time)
 
 // through returns a GTID with all lower numbers of its sequence, which a server logs first.
 func through(id string) (gtid.Set, error) {
-	if i := strings.LastIndexByte(id, ':'); i >= 0 { // MariaDB's form has that meaning already
-		id = id[:i+1] + "1-" + id[i+1:]
+	if source, number, ok := strings.CutLast(id, ":"); ok { // MariaDB's form has that meaning already
+		id = source + ":1-" + number
 	}
 	return gtid.Parse(id)
 }

@@ -22,7 +22,7 @@ type stretch struct {
 }
 
 func issuesOf(text string) (out []api.Issue) {
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		f := strings.Split(word, ":")
 		out = append(out, api.Issue{Code: f[0], Node: f[1], Severity: api.Severity(f[2]), Text: f[0] + " is there"})
 	}

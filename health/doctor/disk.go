@@ -127,7 +127,7 @@ func (h *Host) rotated(name string) bool {
 	files, _ := filepath.Glob(h.path("/etc/logrotate.d/*"))
 	for _, file := range append(files, h.path("/etc/logrotate.conf")) {
 		text, _ := os.ReadFile(file)
-		for _, word := range strings.Fields(string(text)) {
+		for word := range strings.FieldsSeq(string(text)) {
 			if is, err := filepath.Match(strings.Trim(word, `"'{`), name); err == nil && is {
 				return true
 			}

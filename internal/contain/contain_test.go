@@ -76,7 +76,7 @@ var uncontained = map[string]int{"backup/donor_progress.go": 1, "backup/snapshot
 func TestExpendableCodeContainsItsGoroutines(t *testing.T) {
 	starts := regexp.MustCompile(`(?m)^\s*(go |\w+\.Go\().*`)
 	t.Chdir("../..")
-	for _, dir := range strings.Fields("agent/backups agent/binlogs agent/binlogs/purge agent/component agent/notify backup backup/archive backup/objects backup/pack backup/s3 backup/scheduler") {
+	for dir := range strings.FieldsSeq("agent/backups agent/binlogs agent/binlogs/purge agent/component agent/notify backup backup/archive backup/objects backup/pack backup/s3 backup/scheduler") {
 		files, err := filepath.Glob(dir + "/*.go")
 		if err != nil || len(files) == 0 {
 			t.Fatalf("%s: %d files, %v", dir, len(files), err)

@@ -51,7 +51,7 @@ func TestNoUndeclaredFile(t *testing.T) {
 	creates := regexp.MustCompile(`fsutil\.(Replace|Install)|os\.(WriteFile|O_CREATE|Create\()`)
 	exempt := regexp.MustCompile(`_test\.go$|test/|^internal/(fsutil|statefile)/`)
 	t.Chdir("../..")
-	for _, top := range strings.Fields("agent backup/archive backup/scheduler gossip internal mysqlctl router vip xtra") {
+	for top := range strings.FieldsSeq("agent backup/archive backup/scheduler gossip internal mysqlctl router vip xtra") {
 		err := filepath.WalkDir(top, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || filepath.Ext(path) != ".go" || exempt.MatchString(path) {
 				return err

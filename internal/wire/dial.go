@@ -98,8 +98,7 @@ func ClassifyDialError(err error) error {
 }
 
 func certificateRefused(err error) bool {
-	var unknown x509.UnknownAuthorityError
-	if errors.As(err, &unknown) {
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return true
 	}
 	// crypto/tls does not export its alert type, so match the operation name and the error text, which are stable.

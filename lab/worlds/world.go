@@ -116,8 +116,7 @@ func play(ctx context.Context, o Options, settings []Setting, seed uint64, last 
 		l, err := w.travel(ctx, j)
 		if err != nil {
 			t.failed, t.err, t.detail = j, err, w.detail()
-			var lost lostError
-			if errors.As(err, &lost) {
+			if lost, ok := errors.AsType[lostError](err); ok {
 				t.lost = lost.Lost()
 			}
 			return t

@@ -247,8 +247,7 @@ func compareOddTexts(t *testing.T, conn *sql.Conn, today bool) {
 		{"{" + u1 + "}:1", u1 + ":1"},
 	} {
 		server, err := canonical(conn, c.text)
-		var refusal *mysql.MySQLError
-		if errors.As(err, &refusal) {
+		if _, ok := errors.AsType[*mysql.MySQLError](err); ok {
 			server = refused
 			t.Logf("%q: %v", c.text, err)
 		} else if err != nil {

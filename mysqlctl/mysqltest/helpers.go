@@ -256,8 +256,7 @@ func (n *Node) binlogSize() int64 {
 
 // ErrorNumber returns the MySQL error number of err, or 0 if err is not a server error.
 func ErrorNumber(err error) uint16 {
-	var my *mysql.MySQLError
-	if errors.As(err, &my) {
+	if my, ok := errors.AsType[*mysql.MySQLError](err); ok {
 		return my.Number
 	}
 	return 0

@@ -171,9 +171,7 @@ func (m *Mysqld) wipe() {
 func (m *Mysqld) copyOf(d *Mysqld) {
 	old := m.uuid
 	m.wipe()
-	for k, t := range d.rows {
-		m.rows[k] = t
-	}
+	maps.Copy(m.rows, d.rows)
 	for k, t := range d.effects {
 		if d.rows[k] != nil { // non-transactional changes are not covered by any guarantee
 			m.effects[k] = t
@@ -181,9 +179,7 @@ func (m *Mysqld) copyOf(d *Mysqld) {
 	}
 	m.executed, m.purged, m.cluster, m.older = d.executed, d.executed, d.cluster, d.older
 	m.bare, m.numbering = maps.Clone(d.bare), d.numbering
-	for k, v := range d.accounts {
-		m.accounts[k] = v
-	}
+	maps.Copy(m.accounts, d.accounts)
 	m.flavor.copied(d, old)
 }
 

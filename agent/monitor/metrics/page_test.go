@@ -236,7 +236,7 @@ func quoted(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "
 // alertName converts HA-NO-PRIMARY to HaNoPrimary.
 func alertName(word string) string {
 	var b strings.Builder
-	for _, part := range strings.Split(strings.ToLower(word), "-") {
+	for part := range strings.SplitSeq(strings.ToLower(word), "-") {
 		b.WriteString(strings.ToUpper(part[:1]) + part[1:])
 	}
 	return b.String()

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -47,14 +48,7 @@ func (n *Network) Cut(cut func(from, to string) bool) {
 
 // Isolate cuts these hosts off from all others, both ways.
 func (n *Network) Isolate(hosts ...string) {
-	in := func(h string) bool {
-		for _, x := range hosts {
-			if x == h {
-				return true
-			}
-		}
-		return false
-	}
+	in := func(h string) bool { return slices.Contains(hosts, h) }
 	n.Cut(func(from, to string) bool { return in(from) != in(to) })
 }
 

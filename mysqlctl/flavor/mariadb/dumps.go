@@ -91,10 +91,8 @@ func lookUp(known map[uint64]dumpThread, rows []flavor.Row) (threads []dumpThrea
 
 // hostOf removes the port from a host in the process list.
 func hostOf(address string) string {
-	if i := strings.LastIndexByte(address, ':'); i >= 0 {
-		return address[:i]
-	}
-	return address
+	host, _, _ := strings.CutLast(address, ":")
+	return host
 }
 
 func countSemiSync(threads []dumpThread) (n int) {
