@@ -28,6 +28,10 @@ linters:
           list-mode: strict
           files: ["**/raftfsm/**", "!$test"]
           allow: [$gostd, ha/internal/coded$, ha/internal/history, ha/mysqlctl/gtid, ha/internal/size, ha/raftfsm]
+        # A rule of its own, because $gostd would allow subpackages such as os/exec despite the entry for os.
+        raftfsm-pure:
+          list-mode: lax
+          files: ["**/raftfsm/**", "!$test"]
           deny:
             - { pkg: os, desc: raftfsm is pure }
             - { pkg: net$, desc: raftfsm is pure }
@@ -81,8 +85,9 @@ linters:
       key-naming-case: snake
       forbidden-keys: [time, level, msg, source]
 
+    # S1005 forbids _ = <-errs, which is how errcheck is told that an error is dropped on purpose.
     staticcheck:
-      checks: ["all", "-ST1000", "-ST1003", "-ST1016", "-ST1020", "-ST1021", "-ST1022", "-QF*"]
+      checks: ["all", "-S1005", "-ST1000", "-ST1003", "-ST1016", "-ST1020", "-ST1021", "-ST1022", "-QF*"]
 
   exclusions:
     generated: lax

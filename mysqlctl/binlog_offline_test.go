@@ -64,7 +64,7 @@ func TestOfflinePositionMatchesRecovery(t *testing.T) {
 	waiting := n.InsertWaiting("waits")
 	_ = n.InsertWaiting("waits behind")
 	must(t, n.Kill(ctx))
-	<-waiting
+	_ = <-waiting
 	dead := offline(t, n)
 	if extra := dead.Beyond(acknowledged); extra.Count() != 2 || !dead.Contains(acknowledged) {
 		t.Errorf("with two that wait: %s, executed was %s", dead, acknowledged)

@@ -140,5 +140,5 @@ func TestCatalog(t *testing.T) {
 		t.Errorf("%v, %v", during, err)
 	}
 	run("KILL " + p.Value(sleeper))
-	<-done
+	_ = <-done
 }

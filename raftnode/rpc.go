@@ -85,7 +85,7 @@ func (p *transport) InstallSnapshot(
 	id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
 	// Test whether the peer is reachable with the smallest request, a heartbeat for this term.
-	hello := raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term, Leader: req.Leader}
+	hello := raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term}
 	err := p.retry(id, addr, req.Term, func() error {
 		return p.send(id, addr, &hello, &raft.AppendEntriesResponse{})
 	})

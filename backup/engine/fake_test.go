@@ -289,7 +289,7 @@ func TestDonorIsBusy(t *testing.T) {
 	}
 	refused("n1 is already serving another copy")
 	end()
-	<-ended
+	_ = <-ended
 	polltest.Eventually(t, 10*time.Second, "the donor is free", func() bool {
 		if !d.busy.TryLock() {
 			return false

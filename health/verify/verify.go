@@ -536,7 +536,7 @@ func (c *Comparer) checksumLocked(ctx context.Context, t compare.Table, g compar
 			return own, answers, err
 		case <-limited.Done():
 			stop(errLockTimeout)
-			<-done
+			_ = <-done // the cause of the stop says more than its error
 			return own, nil, context.Cause(limited)
 		}
 	}

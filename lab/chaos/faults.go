@@ -180,7 +180,7 @@ var faults = []fault{
 			}
 			done <- c.lab.Plug(t.primary.Name)
 		}()
-		return func() error { cancel(); <-done; return c.lab.Heal() }, nil
+		return func() error { cancel(); _ = <-done; return c.lab.Heal() }, nil
 	}},
 	{"disk of the primary full", while, func(_ context.Context, _ *chaos, t targets) (func() error, error) {
 		return func() error { return freed(t.primary) }, t.primary.Fill(lab.MySQLDisk)

@@ -350,7 +350,7 @@ func TestPurgeDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Exec("KILL QUERY " + n.Value("SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE '/* by hand */%'"))
-	<-first // it may or may not have succeeded
+	_ = <-first // it may or may not have succeeded
 	polltest.Eventually(t, 90*time.Second, "the PURGE ends", func() bool { return r.p.round(ctx) == nil })
 	had := len(r.files())
 	fill(3 << 20) // of 64

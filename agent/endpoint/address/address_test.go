@@ -58,7 +58,7 @@ func begin(t *testing.T, dir string, as ...config.Address) *fixture {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- b.Mover.Run(ctx) }()
-	b.stop = sync.OnceFunc(func() { cancel(); <-done })
+	b.stop = sync.OnceFunc(func() { cancel(); _ = <-done })
 	t.Cleanup(b.stop)
 	return b
 }

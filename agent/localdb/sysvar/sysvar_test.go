@@ -30,7 +30,7 @@ func TestVariablesFollowRole(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- k.Run(ctx) }()
-	t.Cleanup(func() { cancel(); <-done })
+	t.Cleanup(func() { cancel(); _ = <-done })
 
 	const all = "SELECT CONCAT_WS('|', @@event_scheduler, @@init_connect, @@global.long_query_time, @@max_connections)"
 	has := func(want string) {

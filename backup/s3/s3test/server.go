@@ -61,7 +61,7 @@ func Start(t testing.TB, ip string) s3.Config {
 	go func() { ended <- cmd.Wait() }()
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
-		<-ended
+		_ = <-ended
 		for i, service := range []string{"s3", "master", "volume", "filer"} {
 			_ = os.Remove(fmt.Sprintf("/tmp/seaweedfs-%s-grpc-%d.sock", service, 10000+first+i))
 		}
