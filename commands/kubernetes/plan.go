@@ -117,6 +117,20 @@ func (v *view) useless(p *memberPod) bool {
 	return allVote && n.Mysqld == raftfsm.MysqldDown && n.Doing == "" && n.Maintenance == ""
 }
 
+// volumeOnFullNode reports whether the spread of the members keeps a pod from the nodes that can reach its volume. Pods
+// are scheduled in any order, so one without a volume may have taken its place.
+func (p *memberPod) volumeOnFullNode() bool {
+	// Kubernetes has changed the wording.
+	tied := strings.Contains(p.problem, "PersistentVolume's node affinity") || strings.Contains(p.problem, "volume node affinity conflict")
+	return tied && strings.Contains(p.problem, "topology spread constraints")
+}
+
+// canDiscardVolume reports whether the cluster works without the volume of a pod, and does not count it as a member.
+func (v *view) canDiscardVolume(name string) bool {
+	isMember := slices.ContainsFunc(v.status.Nodes, func(n api.NodeStatus) bool { return n.Name == name })
+	return v.status.Primary != "" && !isMember
+}
+
 // obstacle describes why pods are not ready. It prefers the cause to its effects on the other pods.
 func (v *view) obstacle(unready []string) action {
 	for _, name := range unready {
@@ -127,6 +141,9 @@ func (v *view) obstacle(unready []string) action {
 			return action{text: name + " is stopping"}
 		case v.status.Primary != "" && p.agent.Cluster != "" && p.agent.Cluster != v.status.Cluster:
 			return action{text: fmt.Sprintf("%s has the volume of another cluster; to discard it: kubectl delete pvc/data-%[1]s pod/%[1]s", name)}
+		case p.volumeOnFullNode() && v.canDiscardVolume(name):
+			return action{text: fmt.Sprintf("%s cannot start where its volume is, because that node or zone has its share of the members; "+
+				"to get a copy on a new volume: kubectl delete pvc/data-%[1]s pod/%[1]s", name)}
 		case p.problem != "" && !p.initializing:
 			reason, message, _ := strings.Cut(p.problem, ": ")
 			return action{text: name + " does not run (" + reason + ")", detail: errors.New(cmp.Or(message, "waiting"))}

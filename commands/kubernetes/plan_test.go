@@ -91,6 +91,31 @@ func TestNextUpdate(t *testing.T) {
 	}
 }
 
+func TestAdviceForVolumeOnFullNode(t *testing.T) {
+	const (
+		spread = "Pending: 0/3 nodes are available: 1 node(s) didn't match pod topology spread constraints"
+		volume = ", 2 node(s) didn't match PersistentVolume's node affinity"
+	)
+	for name, c := range map[string]struct {
+		pods, problem string
+		discard       bool
+	}{
+		"a former member":       {"primary, , pending removed", spread + volume, true},
+		"the older wording":     {"primary, , pending removed", spread + ", 2 node(s) had volume node affinity conflict", true},
+		"a member":              {"primary, , pending", spread + volume, false},
+		"no primary":            {", , pending removed", spread + volume, false},
+		"too few nodes":         {"primary, , pending removed", spread, false},
+		"its node lacks memory": {"primary, , pending removed", "Pending: 1 Insufficient memory" + volume, false},
+	} {
+		v := viewOf(c.pods)
+		v.pods["db-2"].problem = c.problem
+		text := v.nextUpdate().text
+		if got := strings.HasSuffix(text, "kubectl delete pvc/data-db-2 pod/db-2"); got != c.discard {
+			t.Errorf("%s: %s", name, text)
+		}
+	}
+}
+
 func TestSurplus(t *testing.T) {
 	for name, want := range map[string]bool{"db-2": false, "db-3": true, "db-witness-0": true, "db-east-3": false, "host": false} {
 		if got := viewOf("").surplus(name); got != want {

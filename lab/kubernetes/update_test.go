@@ -155,13 +155,29 @@ func (r *release) scaleUpAndDown() {
 	file := r.run(table)
 	r.makePrimary("db-4")
 	r.scale(3)
-	r.run("kubectl delete pvc data-db-4")
-	r.scale(5)
+	r.scale(4)
 	if r.run(table) != file {
 		r.Error("db-3 got a new copy instead of catching up on its old volume")
 	}
+	// Two members that start at once can get volumes on the same node, which then has room for only one of them.
+	r.replaceVolume("db-4", r.pods(members)["db-3"].Node)
+	const advice = "kubectl delete pvc/data-db-4 pod/db-4"
+	r.refusedBy("db-apply", "--set servers=5,stallMinutes=1", advice)
+	r.run(advice)
+	r.scale(5)
 	r.scale(3)
 	r.untouched(pods)
+}
+
+// replaceVolume gives a pod that does not exist an empty volume on the given node.
+func (r *release) replaceVolume(name, node string) {
+	r.Helper()
+	r.run(fmt.Sprintf(`set -e
+		volume=$(kubectl get pv -o json | jq -r '[.items[] | select(.status.phase == "Available") | .metadata.name | select(startswith("%[2]s-"))][0]')
+		claim=$(kubectl get pvc data-%[1]s -o json |
+			jq --arg volume "$volume" '{apiVersion, kind, metadata: (.metadata | {name, labels}), spec: (.spec | .volumeName = $volume)}')
+		kubectl delete pvc data-%[1]s
+		kubectl create -f - <<<"$claim"`, name, node))
 }
 
 func (r *release) scale(n int) {
