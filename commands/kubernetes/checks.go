@@ -76,7 +76,7 @@ func (v *view) checkChange(volumes []object, state *object) error {
 func (v *view) checkMembers() error {
 	leaves := slices.IndexFunc(v.status.Nodes, func(n api.NodeStatus) bool { return v.surplus(n.Name) && v.pods[n.Name] != nil })
 	for _, name := range v.Members {
-		if leaves >= 0 && !slices.ContainsFunc(v.status.Nodes, func(n api.NodeStatus) bool { return n.Name == name }) {
+		if leaves >= 0 && !v.isMember(name) {
 			return coded.Refused(coded.CodeNeeded, "%s would leave before %s has joined", v.status.Nodes[leaves].Name, name).
 				WithHint("Add members with one Helm command, and remove others with the next.")
 		}

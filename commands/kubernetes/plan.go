@@ -127,8 +127,7 @@ func (p *memberPod) volumeOnFullNode() bool {
 
 // canDiscardVolume reports whether the cluster works without the volume of a pod, and does not count it as a member.
 func (v *view) canDiscardVolume(name string) bool {
-	isMember := slices.ContainsFunc(v.status.Nodes, func(n api.NodeStatus) bool { return n.Name == name })
-	return v.status.Primary != "" && !isMember
+	return v.status.Primary != "" && !v.isMember(name)
 }
 
 // obstacle describes why pods are not ready. It prefers the cause to its effects on the other pods.

@@ -132,6 +132,11 @@ func (j *Job) observe(ctx context.Context) (*view, error) {
 	return v, nil
 }
 
+// isMember reports whether the cluster lists a member of this name, whichever pod or volume it has.
+func (v *view) isMember(name string) bool {
+	return slices.ContainsFunc(v.status.Nodes, func(n api.NodeStatus) bool { return n.Name == name })
+}
+
 // node returns the status of the member in a pod. It is empty while the cluster knows only the pod's predecessor.
 func (v *view) node(name string) api.NodeStatus {
 	for _, n := range v.status.Nodes {
