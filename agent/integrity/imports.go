@@ -35,9 +35,7 @@ func (w *Watcher) poll(ctx context.Context, exact bool) {
 	}
 	s, _ := w.cfg.State()
 	if w.findings().ServerUUID != r.ServerUUID { // the data was replaced
-		w.update(func(l *ledger) {
-			*l = ledger{ServerUUID: r.ServerUUID, Damaged: l.Damaged, SourceDoubts: s.SourceDoubts()}
-		})
+		w.restartLedger(&s, r.ServerUUID)
 	}
 	w.compareAfterDamage(&s)
 	w.compareAfterCrash(&s, &r)
@@ -59,6 +57,17 @@ func (w *Watcher) poll(ctx context.Context, exact bool) {
 	} else {
 		w.distrustReplica(&s, &r)
 	}
+}
+
+// restartLedger forgets the findings about data that have been replaced. While the cluster has an external source, the new data
+// may be older than a doubt that has already ended, so that doubt stays uncounted.
+func (w *Watcher) restartLedger(s *raftfsm.State, serverUUID string) {
+	w.update(func(l *ledger) {
+		*l = ledger{ServerUUID: serverUUID, Damaged: l.Damaged, SourceDoubts: l.SourceDoubts}
+		if s.External == nil {
+			l.SourceDoubts = s.SourceDoubts()
+		}
+	})
 }
 
 // advance reads the server's GTID sets and binary log names, and records what changed since the previous poll.

@@ -59,6 +59,29 @@ func TestMissedDoubtCountsOnceAfterTheCutover(t *testing.T) {
 	}
 }
 
+// A doubt may come and go between the end of a copy and the first poll of the copied data.
+func TestCopyIsSuspectedForADoubtThatItMayHaveMissed(t *testing.T) {
+	ended := &raftfsm.ExternalSource{Receiver: "a", Cleared: "a", Doubts: 1}
+	for name, c := range map[string]struct {
+		state   raftfsm.State
+		counted int
+		want    bool
+	}{
+		"not counted before the copy": {raftfsm.State{External: ended}, 0, true},
+		"counted before the copy":     {raftfsm.State{External: ended}, 1, false},
+		"copied after the cutover":    {raftfsm.State{FormerExternal: ended}, 0, false},
+	} {
+		w := watcherOf(t, "b")
+		w.cfg.DataDir = t.TempDir()
+		w.update(func(l *ledger) { l.SourceDoubts = c.counted })
+		w.restartLedger(&c.state, "b")
+		w.inheritSuspicion(&c.state, "b")
+		if _, found := datadir.ReadSuspicion(w.cfg.DataDir); found != c.want {
+			t.Errorf("%s: b is suspected: %t", name, found)
+		}
+	}
+}
+
 // Whatever has a replica compared with the primary has the receiver compared with the external source.
 func TestReceiverDropsNoReasonForAComparison(t *testing.T) {
 	replicating := &raftfsm.Report{Replica: &raftfsm.ReplicaReport{}}
