@@ -22,6 +22,8 @@ import (
 const (
 	// ackerWait is how long a cutover waits for replicas to become ready to acknowledge commits.
 	ackerWait = 30 * time.Second
+	// doubtWait is how long a cutover waits for the coordinator to record that its comparison has ended a doubt.
+	doubtWait = 5 * time.Second
 	// compareTries limits the attempts to compare tables whose rows change too fast.
 	compareTries = 3
 )
@@ -149,7 +151,21 @@ func (c *cutoverCheck) compareData(ctx context.Context, s *raftfsm.State) error 
 	}
 	c.plan = append(c.plan,
 		fmt.Sprintf("%s %s compared with %s: accounts, definitions and %d rows in %d tables are equal", names, verb, c.address, first.Rows, first.Tables))
+	c.awaitEndOfDoubt(ctx)
 	return nil
+}
+
+// awaitEndOfDoubt gives the coordinator time to record the result of an equal comparison, which it cannot do after the cutover.
+// A doubt that stays in the state is safe, but it returns with a handback and then takes another comparison.
+func (c *cutoverCheck) awaitEndOfDoubt(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, doubtWait)
+	defer cancel()
+	for {
+		s := c.Cluster.CachedState()
+		if !s.DoubtsSource() || !wait.Sleep(ctx, 50*time.Millisecond) {
+			return
+		}
+	}
 }
 
 // eventsAndSettings refuses the cutover if this node would run scheduled events that are disabled on the

@@ -95,3 +95,23 @@ func TestOtherMembersAreComparedAfterADoubt(t *testing.T) {
 		}
 	}
 }
+
+func TestChangesOfTheSourceDuringTheChecks(t *testing.T) {
+	type source = raftfsm.ExternalSource
+	before := source{Host: "db1", Receiver: "a", Doubted: "a", Doubts: 1}
+	svc := New(&component.Env{Config: &config.Config{}}, nil, nil)
+	for name, c := range map[string]struct {
+		now  *source
+		want string
+	}{
+		"none":             {&before, "<nil>"},
+		"end of the doubt": {&source{Host: "db1", Receiver: "a", Cleared: "a", Doubts: 1}, "<nil>"},
+		"another doubt":    {&source{Host: "db1", Receiver: "a", Doubted: "a", Doubts: 2}, "a doubt has arisen"},
+		"another receiver": {&source{Host: "db1", Receiver: "b", Doubted: "a", Doubts: 1}, "no longer replicates"},
+		"another cutover":  {nil, "no longer replicates"},
+	} {
+		if err := svc.checkSameSource(before, c.now); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%s: got %v, want %s", name, err, c.want)
+		}
+	}
+}

@@ -37,6 +37,8 @@ type Service struct {
 	compared Compared
 	// sourceClosed is true if the external source has been left read-only, so that no server accepts writes.
 	sourceClosed atomic.Bool
+	// errant holds the transactions that this node, as the receiver, has and the external source lacks. It is nil before the first check.
+	errant atomic.Pointer[gtid.Set]
 
 	mu     sync.Mutex
 	jobID  string
@@ -67,14 +69,6 @@ func (svc *Service) Run(ctx context.Context) error {
 	svc.mu.Unlock()
 	component.AwaitStop(ended)
 	return nil
-}
-
-// Problems reports an external source that has stayed read-only.
-func (svc *Service) Problems() []raftfsm.Problem {
-	if !svc.sourceClosed.Load() {
-		return nil
-	}
-	return []raftfsm.Problem{{Code: coded.CodeSourceClosed, Text: "the external source is read-only, and so is the cluster: no server accepts writes"}}
 }
 
 // Routes serves `ha cutover`.
@@ -208,7 +202,7 @@ func (svc *Service) cutover(ctx context.Context, ask api.AskCutover) (api.Cutove
 	ctx, cancel := context.WithTimeout(ctx, ask.Timeout+recordTimeout+writableTimeout)
 	defer cancel()
 	if ask.Off {
-		return svc.cutOverAlone(ctx, *o, done)
+		return svc.cutOverAlone(ctx, done)
 	}
 	svc.Log.Info("making the external source read-only", "addr", o.Address(), "by", ask.By)
 	began := time.Now()
@@ -247,6 +241,10 @@ func (svc *Service) quickChecks(ctx context.Context, o *raftfsm.ExternalSource, 
 	if err != nil {
 		return nil, err
 	}
+	if ask.Off && svc.probeSource(ctx, *o, false).takesWrites {
+		return nil, coded.Refused(coded.CodeNotReady, "%s is not down: it answers and accepts writes", o.Address()).
+			WithHint("leave out --source-is-off: the source is then made read-only, and nothing is lost")
+	}
 	if s := svc.Cluster.CachedState(); f != nil {
 		if err := svc.mayClose(ctx, f, &s); err != nil {
 			return nil, err
@@ -269,10 +267,28 @@ func (svc *Service) stillMayCutOver(ctx context.Context, o *raftfsm.ExternalSour
 		return err
 	case !svc.clientWaiting():
 		return coded.Timeout("the cutover was canceled because the `ha cutover` command is no longer connected").WithHint("nothing has changed: run it again")
-	case s.External == nil || *s.External != *o:
-		return coded.Busy("%s no longer replicates from %s", svc.Config.Name, o.Address()).WithHint("nothing has changed: try again")
+	}
+	if err := svc.checkSameSource(*o, s.External); err != nil {
+		return err
 	}
 	return svc.mayCutOver(&s, ask.Off)
+}
+
+// checkSameSource returns an error if the source or the receiver has changed during the checks, or a doubt has arisen.
+// A doubt may have ended, because the cutover's own comparison ends it.
+func (svc *Service) checkSameSource(before raftfsm.ExternalSource, now *raftfsm.ExternalSource) error {
+	const again = "nothing has changed: try again"
+	if now != nil && now.Doubts != before.Doubts {
+		return coded.Busy("during the checks, a doubt has arisen whether the cluster has the data of %s", before.Address()).WithHint(again)
+	}
+	if now != nil {
+		before.Doubted = now.Doubted
+		before.Cleared = now.Cleared
+	}
+	if now == nil || *now != before {
+		return coded.Busy("%s no longer replicates from %s", svc.Config.Name, before.Address()).WithHint(again)
+	}
+	return nil
 }
 
 // reopenSource makes the source writable again after a failed cutover, and returns the error for the operator. It
@@ -341,40 +357,18 @@ func (svc *Service) mayCutOver(s *raftfsm.State, off bool) error {
 // mayClose checks that the source may be made read-only: no other cutover holds its lock, it has all of this node's
 // transactions, and it is not itself a replica. It takes that lock.
 func (svc *Service) mayClose(ctx context.Context, f *external.Server, s *raftfsm.State) error {
-	r := svc.LastReport()
 	if err := f.LockCutover(ctx); err != nil {
 		return coded.Busy("%w", err).WithHint("wait until the other cutover has finished")
 	}
-	own, err := missingAtSource(ctx, f, r.Executed.Minus(r.NoOps))
+	own, err := svc.errantTransactions(ctx, f)
 	if err != nil {
 		return coded.Failed("read the source's gtid_executed: %w", err)
 	}
 	if !own.IsEmpty() {
 		return coded.Refused(coded.CodeErrant, "%s has transactions that its source lacks: %s", svc.Config.Name, own).
-			WithHint("a client has written to this node, or the source has lost its last transactions: compare the two servers. "+
-				"Alternatively, let another node replicate from the source: ha mysqld stop %s", svc.Config.Name)
+			WithHint("%s", errantAdvice(svc.Config.Name))
 	}
 	return refuseChainedSource(ctx, f, s)
-}
-
-// sourceBehind is how long to wait for the source to commit transactions that its replica already has.
-// A source sends each transaction before it commits it.
-const sourceBehind = time.Second
-
-// missingAtSource returns the GTIDs in set that the source has not executed.
-func missingAtSource(ctx context.Context, f interface {
-	Executed(ctx context.Context) (gtid.Set, error)
-}, set gtid.Set) (gtid.Set, error) {
-	for end := time.Now().Add(sourceBehind); ; {
-		there, err := f.Executed(ctx)
-		own := set.Beyond(there)
-		if err != nil || own.IsEmpty() || time.Now().After(end) {
-			return own, err
-		}
-		if err := wait.For(ctx, pollInterval); err != nil {
-			return own, err
-		}
-	}
 }
 
 // refuseChainedSource returns an error if the external source itself replicates from a server outside the cluster.
@@ -406,11 +400,7 @@ func (svc *Service) awaitLastTransaction(ctx context.Context, f *external.Server
 
 // cutOverAlone cuts over without the source, which an operator has declared down. The cluster keeps the
 // transactions that it has received so far.
-func (svc *Service) cutOverAlone(ctx context.Context, o raftfsm.ExternalSource, done api.Cutover) (api.Cutover, error) {
-	if _, takes := probeWrites(ctx, o, false); takes {
-		return done, coded.Refused(coded.CodeNotReady, "%s is not down: it answers and accepts writes", done.Source).
-			WithHint("leave out --source-is-off: the source is then made read-only, and nothing is lost")
-	}
+func (svc *Service) cutOverAlone(ctx context.Context, done api.Cutover) (api.Cutover, error) {
 	began := time.Now()
 	executed, err := svc.Node().Mysqld.Replica.Drain(ctx)
 	if err != nil {

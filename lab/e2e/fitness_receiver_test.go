@@ -268,3 +268,36 @@ func TestRepairOfTheReceiverDoesNotClearTheOtherMembers(t *testing.T) {
 	}
 	r.statusMatches("^degraded.*HA-UNVERIFIED db3.*first difference: app, .*fit")
 }
+
+// The comparison of a cutover ends a doubt for good: the cutover proceeds, and a handback does not bring the doubt back.
+//
+//ha:run mysql=long mariadb=long
+func TestCutoverEndsADoubt(t *testing.T) {
+	r := newReceiver(t)
+	account := []string{"--user", "admin", "--password-file", r.file("password")}
+
+	r.onSource("SET sql_log_bin = 0", "INSERT INTO app.fit VALUES (501)")
+	r.exits(coded.ExitRefused, append([]string{"cutover", "--dry-run"}, account...)...)
+	polltest.Succeeds(t, time.Minute, "the doubt is in the state", polltest.Described(func() (bool, string) {
+		_, said := r.try("events")
+		return strings.Contains(said, "db2 may not have the data of 127"), said
+	}))
+	r.onSource("SET sql_log_bin = 0", "DELETE FROM app.fit WHERE id = 501")
+	r.exits(coded.ExitOK, append([]string{"cutover"}, account...)...)
+	r.statusMatches("^ok +primary db2")
+	r.exits(coded.ExitOK, append([]string{"cutover", "--back"}, account...)...)
+	r.statusMatches("^ok +follows")
+}
+
+// The status and a dry run know what would make a cutover fail.
+//
+//ha:run mysql=long mariadb=long
+func TestObstaclesToACutoverShowBeforehand(t *testing.T) {
+	r := newReceiver(t)
+	if code, said := r.try("cutover", "--source-is-off", "--dry-run"); code != coded.ExitRefused || !strings.Contains(said, "is not down") {
+		t.Errorf("the dry run has exited with %d: %s", code, said)
+	}
+	r.statusMatches("^ok")
+	r.write("INSERT INTO app.fit VALUES (501)")
+	r.statusMatches("^degraded.*HA-ERRANT +db2: it has transactions that the external source lacks")
+}
