@@ -171,11 +171,13 @@ func (b *statusBuilder) requireServer(c *claim, m raftfsm.Member, r *raftfsm.Rep
 	s := &b.State
 	c.require(!b.isRebuilding(m, r), "%s is being rebuilt", m.Name)
 	c.require(r.Mysqld == raftfsm.MysqldRunning && !r.Stopping && r.DecodedStartError() == nil, "mysqld of %s does not run", m.Name)
-	inDoubt := raftfsm.InDoubt(s, m.ID, r)
 	if m.ID == s.Primary {
-		c.require(b.external == nil || !inDoubt, "%s may not have the data of its source", m.Name)
+		if b.external != nil {
+			b.requireFitReceiver(c, m, r)
+		}
 		return
 	}
+	inDoubt := raftfsm.InDoubt(s, m.ID, r)
 	differs := s.Outdated(m.ID) || s.HasGap(m.ID) || inDoubt && !raftfsm.PartialCopy(s, r)
 	empty := raftfsm.NotProvisioned(s, b.View, m.ID).Code != ""
 	c.require(r.ReadOnly || r.SuperReadOnly, "%s is writable", m.Name)
@@ -191,6 +193,14 @@ func (b *statusBuilder) requireServer(c *claim, m raftfsm.Member, r *raftfsm.Rep
 	stalled := b.Reports[m.ID].StalledFor >= raftfsm.ProgressLimit && !isDelayed(m, r) // a shorter stall is usually one long transaction
 	c.require(b.receiverWorks(m, r) || b.isEnteringAckSet(m, rep), "%s does not receive", m.Name)
 	c.require(rep.SQLRunning && rep.SQLError == "" && !stalled, "%s does not apply", m.Name)
+}
+
+// requireFitReceiver requires that nothing is known about the data of the receiver for which a cutover would be refused.
+func (b *statusBuilder) requireFitReceiver(c *claim, m raftfsm.Member, r *raftfsm.Report) {
+	defect := raftfsm.Defect(&b.State, b.View, m.ID)
+	c.require(!raftfsm.InDoubt(&b.State, m.ID, r), "%s may not have the data of its source", m.Name)
+	c.require(!raftfsm.HasProblem(r, coded.CodeErrant), "%s has transactions that its source lacks", m.Name)
+	c.require(defect.Code == "", "%s", defect.Text)
 }
 
 // maxPromotionTime is the longest estimated takeover time for which the cluster still counts as healthy.

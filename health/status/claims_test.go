@@ -123,6 +123,37 @@ func TestMaintenanceHidesNoDifference(t *testing.T) {
 	}
 }
 
+// followExternal makes a1 the receiver of a cluster that replicates from an external source.
+func followExternal(in *Input) {
+	s := &in.State
+	s.External = &raftfsm.ExternalSource{Host: "db1", Port: 3306, Receiver: "a1"}
+	s.Primary, s.PrimaryUUID, s.Ackers, s.K = "", "", nil, 0
+	r := in.Reports["a1"].Report
+	r.ReadOnly, r.SuperReadOnly, r.SourceOn, r.WaitFor, r.LeaseEpoch = true, true, false, 0, 0
+	r.Replica = &raftfsm.ReplicaReport{SourceHost: "db1", SourcePort: 3306, IORunning: true, IOWanted: true, SQLRunning: true}
+}
+
+// The status must not invite a cutover that the receiver's GTIDs rule out.
+func TestReceiverThatCannotTakeOverIsNotOK(t *testing.T) {
+	for code, spoil := range map[string]func(*Input){
+		coded.CodeGTIDShrunk: func(in *Input) {
+			in.State.Checkpoints = []raftfsm.Checkpoint{{Node: "a1", Set: gtid.MustParse(uuid3 + ":1")}}
+		},
+		coded.CodeErrant: func(in *Input) {
+			in.Reports["a1"].Report.Problems = []raftfsm.Problem{{Code: coded.CodeErrant}}
+		},
+	} {
+		st := statusOf(func(in *Input) {
+			followExternal(in)
+			spoil(in)
+		})
+		reported := slices.ContainsFunc(st.Issues, func(i api.Issue) bool { return i.Code == code })
+		if st.Health != api.HealthDegraded || !reported {
+			t.Errorf("%s: the health is %s, with the issues %+v", code, st.Health, st.Issues)
+		}
+	}
+}
+
 func TestReplicaInDoubtIsNotOK(t *testing.T) {
 	outsideAckSet := func(in *Input) {
 		in.State.Ackers = in.State.Ackers[:1]
@@ -131,14 +162,6 @@ func TestReplicaInDoubtIsNotOK(t *testing.T) {
 	follower := func(in *Input) {
 		outsideAckSet(in)
 		in.State.Members[2].Follower = true
-	}
-	external := func(in *Input) {
-		s := &in.State
-		s.External = &raftfsm.ExternalSource{Host: "db1", Port: 3306, Receiver: "a1"}
-		s.Primary, s.PrimaryUUID, s.Ackers, s.K = "", "", nil, 0
-		r := in.Reports["a1"].Report
-		r.ReadOnly, r.SuperReadOnly, r.SourceOn, r.WaitFor, r.LeaseEpoch = true, true, false, 0, 0
-		r.Replica = &raftfsm.ReplicaReport{SourceHost: "db1", SourcePort: 3306, IORunning: true, IOWanted: true, SQLRunning: true}
 	}
 	doubts := map[string]func(*raftfsm.Report){
 		"suspected":  func(r *raftfsm.Report) { r.Suspicion = "error 1062" },
@@ -150,8 +173,8 @@ func TestReplicaInDoubtIsNotOK(t *testing.T) {
 	}{
 		"replica":                 {"a3", outsideAckSet},
 		"follower":                {"a3", follower},
-		"receiver":                {"a1", external},
-		"replica of the receiver": {"a3", external},
+		"receiver":                {"a1", followExternal},
+		"replica of the receiver": {"a3", followExternal},
 	} {
 		if st := statusOf(tc.setUp); st.Health != api.HealthOK {
 			t.Errorf("%s without a doubt: the health is %s, with the issues %+v", role, st.Health, st.Issues)

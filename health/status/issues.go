@@ -390,6 +390,7 @@ func (b *statusBuilder) memberIssues(m raftfsm.Member) {
 		b.defectIssue(m, r)
 		b.replicaIssues(m, r)
 	} else if b.external != nil {
+		b.defectIssue(m, r)
 		b.suspectedReceiverIssue(m, r)
 	}
 }
