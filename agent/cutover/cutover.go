@@ -253,6 +253,9 @@ func (svc *Service) quickChecks(ctx context.Context, o *raftfsm.ExternalSource, 
 			return nil, err
 		}
 	}
+	if err := check.memoryTables(ctx); err != nil {
+		return nil, err
+	}
 	return check, check.eventsAndSettings(ctx)
 }
 
@@ -360,10 +363,12 @@ func (svc *Service) mayClose(ctx context.Context, f *external.Server, s *raftfsm
 	if err := f.LockCutover(ctx); err != nil {
 		return coded.Busy("%w", err).WithHint("wait until the other cutover has finished")
 	}
-	own, err := svc.errantTransactions(ctx, f)
+	r := svc.LastReport()
+	own, err := missingAtSource(ctx, f, r.Executed.Minus(r.NoOps))
 	if err != nil {
 		return coded.Failed("read the source's gtid_executed: %w", err)
 	}
+	own = own.Minus(svc.findNoOps(ctx, own))
 	if !own.IsEmpty() {
 		return coded.Refused(coded.CodeErrant, "%s has transactions that its source lacks: %s", svc.Config.Name, own).
 			WithHint("%s", errantAdvice(svc.Config.Name))

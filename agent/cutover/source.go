@@ -11,7 +11,6 @@ import (
 	"ha/health/verify"
 	"ha/internal/coded"
 	"ha/internal/wait"
-	"ha/mysqlctl/external"
 	"ha/mysqlctl/gtid"
 	"ha/raftfsm"
 )
@@ -23,7 +22,7 @@ const sourceInterval = 10 * time.Second
 type sourceProbe struct {
 	takesWrites bool
 	closed      bool      // it is read-only, and is not itself a replica
-	errant      *gtid.Set // the transactions of this node that it lacks; nil if they could not be determined
+	lacks       *gtid.Set // the transactions of this node that it lacks; nil if they could not be determined
 }
 
 // Problems reports what watchSource has found.
@@ -40,23 +39,17 @@ func (svc *Service) Problems() []raftfsm.Problem {
 	return problems
 }
 
-// errantAdvice says what to do about a receiver with transactions that its source lacks.
-func errantAdvice(node string) string {
-	return "a client has written to this node, or the source has lost its last transactions: compare the two servers. " +
-		"If another node is free of these transactions, let it replicate from the source: ha mysqld stop " + node + ". " +
-		"Otherwise roll back the takeover on every host, and set up the replicas again from the source"
-}
-
 // watchSource periodically checks the external source, from which the cluster is migrating, while this node is the receiver.
 // If a failed cutover or an operator has left that source read-only, the application has no server to write to.
 func (svc *Service) watchSource(ctx context.Context) {
 	opened := "" // address of a source that was seen writable
 	wasClosed := false
+	watch := errantWatch{findNoOps: svc.findNoOps}
 	for wait.Idle(ctx, sourceInterval) == nil {
 		if svc.Node() == nil || svc.InMaintenance() {
 			continue
 		}
-		probe := sourceProbe{errant: &gtid.Set{}}
+		probe := sourceProbe{lacks: &gtid.Set{}}
 		if o := svc.Cluster.CachedState().External; o != nil && o.Receiver == svc.ID {
 			probe = svc.probeSource(ctx, *o, opened == o.Address())
 			if probe.takesWrites {
@@ -66,8 +59,10 @@ func (svc *Service) watchSource(ctx context.Context) {
 		// Require two checks in a row, because the source is briefly read-only in every cutover.
 		svc.sourceClosed.Store(probe.closed && wasClosed)
 		wasClosed = probe.closed
-		if probe.errant != nil {
-			svc.errant.Store(probe.errant)
+		if probe.lacks != nil {
+			channel := svc.LastReport().Replica
+			receiving := channel != nil && channel.IORunning
+			svc.recordErrant(watch.observe(ctx, *probe.lacks, receiving))
 		}
 	}
 }
@@ -94,34 +89,9 @@ func (svc *Service) probeSource(ctx context.Context, o raftfsm.ExternalSource, w
 			probe.closed = len(sources) == 0
 		}
 	}
-	if errant, err := svc.errantTransactions(ctx, f); err == nil {
-		probe.errant = &errant
+	r := svc.LastReport()
+	if lacks, err := missingAtSource(ctx, f, r.Executed.Minus(r.NoOps)); err == nil {
+		probe.lacks = &lacks
 	}
 	return probe
-}
-
-// errantTransactions returns the transactions that this node has and the external source lacks.
-func (svc *Service) errantTransactions(ctx context.Context, f *external.Server) (gtid.Set, error) {
-	r := svc.LastReport()
-	return missingAtSource(ctx, f, r.Executed.Minus(r.NoOps))
-}
-
-// sourceBehind is how long to wait for the source to commit transactions that its replica already has.
-// A source sends each transaction before it commits it.
-const sourceBehind = time.Second
-
-// missingAtSource returns the GTIDs in set that the source has not executed.
-func missingAtSource(ctx context.Context, f interface {
-	Executed(ctx context.Context) (gtid.Set, error)
-}, set gtid.Set) (gtid.Set, error) {
-	for end := time.Now().Add(sourceBehind); ; {
-		there, err := f.Executed(ctx)
-		own := set.Beyond(there)
-		if err != nil || own.IsEmpty() || time.Now().After(end) {
-			return own, err
-		}
-		if err := wait.For(ctx, pollInterval); err != nil {
-			return own, err
-		}
-	}
 }

@@ -41,6 +41,22 @@ func (w *Watcher) requireComparison(s *raftfsm.State, why string) error {
 	return w.cfg.Distrust(why)
 }
 
+// suspectForRefusal suspects the receiver's data if the external source refuses its position (error 1236). A source that was
+// restored, or has lost transactions in a crash, does so only until it has used their GTIDs for other transactions.
+func (w *Watcher) suspectForRefusal(s *raftfsm.State, r *raftfsm.Report) {
+	channel := r.Replica
+	if !w.isReceiver(s) || channel == nil || channel.IOClass != raftfsm.ClassRefused {
+		return
+	}
+	if channel.SourceHost != s.External.Host || channel.SourcePort != s.External.Port {
+		return
+	}
+	const why = "the source has refused its replication position, and may have lost transactions"
+	if err := datadir.Suspect(w.cfg.DataDir, why, time.Now()); err != nil {
+		w.cfg.Log.Debug("cannot record that the data are to be compared", "err", err) // the next poll tries again
+	}
+}
+
 // inheritSuspicion suspects this member's data while the receiver's are in doubt, and once more for a doubt that it has missed.
 // All members got their rows from a receiver. They are compared with the current one when that is equal to the source.
 func (w *Watcher) inheritSuspicion(s *raftfsm.State, serverUUID string) {

@@ -42,6 +42,7 @@ func (w *Watcher) poll(ctx context.Context, exact bool) {
 	if !r.Executed.IsEmpty() { // an empty server has replicated nothing yet
 		w.inheritSuspicion(&s, r.ServerUUID)
 	}
+	w.suspectForRefusal(&s, &r)
 	w.passSuspicionOn(&s)
 	err := w.advance(ctx, &s, &r, exact)
 	if err != nil {

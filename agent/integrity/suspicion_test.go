@@ -59,6 +59,23 @@ func TestMissedDoubtCountsOnceAfterTheCutover(t *testing.T) {
 	}
 }
 
+func TestReceiverIsSuspectedIfTheSourceRefusesIt(t *testing.T) {
+	s := &raftfsm.State{External: &raftfsm.ExternalSource{Host: "db1", Receiver: "b"}}
+	for channel, want := range map[raftfsm.ReplicaReport]bool{
+		{SourceHost: "db1", IOClass: raftfsm.ClassRefused}:     true,
+		{SourceHost: "db1", IOClass: raftfsm.ClassLoginDenied}: false,
+		{SourceHost: "db1"}: false,
+		{SourceHost: "the former receiver", IOClass: raftfsm.ClassRefused}: false,
+	} {
+		w := watcherOf(t, "b")
+		w.cfg.DataDir = t.TempDir()
+		w.suspectForRefusal(s, &raftfsm.Report{Replica: &channel})
+		if _, found := datadir.ReadSuspicion(w.cfg.DataDir); found != want {
+			t.Errorf("with %+v, b is suspected: %t", channel, found)
+		}
+	}
+}
+
 // A doubt may come and go between the end of a copy and the first poll of the copied data.
 func TestCopyIsSuspectedForADoubtThatItMayHaveMissed(t *testing.T) {
 	ended := &raftfsm.ExternalSource{Receiver: "a", Cleared: "a", Doubts: 1}

@@ -47,6 +47,9 @@ func (b *statusBuilder) reviewAdvice(code, node string, next advice) advice {
 	if b.isGone(m) {
 		return waitAdvice("wait: " + m.Name + " is being removed")
 	}
+	if b.external != nil && code == coded.CodeNotRefilled {
+		return advice{text: "they cannot be refilled before the cutover, which lists the tables whose rows would be lost"}
+	}
 	if b.external != nil && strings.Contains(next.text, "ha rebuild") {
 		return b.insteadOfRebuild(code)
 	}

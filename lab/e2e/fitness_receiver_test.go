@@ -200,6 +200,14 @@ func (r *receiver) statusMatches(pattern string) {
 	}))
 }
 
+// awaitRow waits until a row has arrived from the source.
+func (r *receiver) awaitRow(table string, id int) {
+	r.Helper()
+	polltest.Eventually(r, 30*time.Second, "the row arrives", func() bool {
+		return r.server.Value("SELECT COUNT(*) FROM "+table+" WHERE id = ?", id) == "1"
+	})
+}
+
 func (r *receiver) exits(want int, args ...string) {
 	r.Helper()
 	if code, said := r.try(args...); code != want {
@@ -300,4 +308,60 @@ func TestObstaclesToACutoverShowBeforehand(t *testing.T) {
 	r.statusMatches("^ok")
 	r.write("INSERT INTO app.fit VALUES (501)")
 	r.statusMatches("^degraded.*HA-ERRANT +db2: it has transactions that the external source lacks")
+}
+
+// The takeover empties MEMORY tables, and no comparison reads them.
+//
+//ha:run mysql=long mariadb=long
+func TestCutoverDoesNotLoseMemoryTablesSilently(t *testing.T) {
+	r := newReceiver(t)
+	cutover := []string{"cutover", "--user", "admin", "--password-file", r.file("password")}
+	r.onSource("CREATE TABLE app.sessions (id INT PRIMARY KEY) ENGINE=MEMORY")
+	r.exits(coded.ExitOK, append(slices.Clip(cutover), "--dry-run")...)
+	r.onSource("INSERT INTO app.sessions VALUES (1)")
+	r.awaitRow("app.sessions", 1)
+
+	r.exits(coded.ExitOK, "mysqld", "stop", "db2")
+	r.exits(coded.ExitOK, "mysqld", "start", "db2")
+	r.statusMatches("^ok")
+	if rows := r.server.Value("SELECT COUNT(*) FROM app.sessions"); rows != "0" { // MySQL logs a transaction for this read
+		t.Fatalf("the receiver has %s rows", rows)
+	}
+	if code, said := r.try(cutover...); code != coded.ExitRefused || !strings.Contains(said, "MEMORY tables: `app`.`sessions`") {
+		t.Fatalf("the cutover has exited with %d: %s", code, said)
+	}
+	if code, said := r.try(append(cutover, "--discard", "memory_tables")...); code != coded.ExitOK || !strings.Contains(said, "`app`.`sessions`") {
+		t.Fatalf("the cutover has exited with %d: %s", code, said)
+	}
+}
+
+// A restored source reuses GTIDs, after which replication continues without an error.
+//
+//ha:run mysql=long mariadb=long
+func TestRestoredSourceLeavesADoubt(t *testing.T) {
+	r := newReceiver(t)
+	ctx := mysqltest.Ctx(t, 5*time.Minute)
+	data, saved := r.source.Config.DataDir, filepath.Join(t.TempDir(), "saved")
+	restart := func(whileDown func()) {
+		r.must(r.source.Stop(ctx))
+		whileDown()
+		r.must(r.source.Start(ctx))
+		r.source.Exec("SET GLOBAL read_only = OFF")
+	}
+	restart(func() { r.must(os.CopyFS(saved, os.DirFS(data))) })
+	r.onSource("INSERT INTO app.fit VALUES (501)")
+	r.awaitRow("app.fit", 501)
+	r.statusMatches("^ok")
+
+	restart(func() {
+		r.must(os.RemoveAll(data))
+		r.must(os.Rename(saved, data))
+	})
+	r.statusMatches("^degraded.*HA-UNVERIFIED")
+	r.onSource("INSERT INTO app.fit VALUES (502)", "INSERT INTO app.fit VALUES (503)")
+	polltest.Succeeds(t, time.Minute, "replication continues", polltest.Described(func() (bool, string) {
+		_, said := r.try("status")
+		return !strings.Contains(said, coded.CodeNotReceived) && !strings.Contains(said, coded.CodeErrant), said
+	}))
+	r.statusMatches("^degraded.*db2 may not have the data of 127")
 }
