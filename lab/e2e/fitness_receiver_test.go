@@ -365,3 +365,8 @@ func TestRestoredSourceLeavesADoubt(t *testing.T) {
 	}))
 	r.statusMatches("^degraded.*db2 may not have the data of 127")
 }
+
+// The column of the cutover in the table of TestUnfitServers.
+func TestUnfitReceiver(t *testing.T) {
+	playUnfit(t, newReceiver(t), receiverProbes)
+}

@@ -158,8 +158,7 @@ func TestUnfitServers(t *testing.T) {
 			t.Fatalf("%s: %d verdicts for %d columns", row.name, n, len(unfitColumns))
 		}
 	}
-	t.Run("member", func(t *testing.T) { playUnfit(t, newMember(t), memberProbes) })
-	t.Run("receiver", func(t *testing.T) { playUnfit(t, newReceiver(t), receiverProbes) })
+	playUnfit(t, newMember(t), memberProbes)
 }
 
 // playUnfit runs the columns that have probes.
