@@ -124,18 +124,18 @@ func (r *release) loseVolume() {
 	const volume = "kubectl get pvc data-db-1 -o jsonpath={.spec.volumeName}"
 	r.makePrimary("db-1")
 	old := r.run(volume)
-	r.underLoad(func() { r.run(strings.Join(r.guide("Replace a lost volume", "sh"), "\n")) })
+	r.underLoad(func() { r.delete(r.guide("Replace a lost volume", "sh")[0]) })
 	if r.run(volume) == old {
 		r.Error("db-1 still has its volume")
 	}
 }
 
 func (r *release) deleteAllPods() {
-	r.underLoad(func() { r.run("kubectl delete pods --all") })
+	r.underLoad(func() { r.delete("kubectl delete pods --all") })
 }
 
 func (r *release) loseAllVolumes() {
-	r.run("kubectl delete pvc,pods -l " + members)
+	r.delete("kubectl delete pvc,pods -l " + members)
 	// If an old pod still answers when the new db-0 starts, db-0 waits for that cluster instead.
 	r.await("kubectl logs db-0 -c init | grep HA-NO-DATA || kubectl logs db-0 | grep 'waiting to rejoin'")
 	if out, err := r.try("kubectl exec db-1 -- ha status"); err == nil {

@@ -143,7 +143,7 @@ func (r *release) recreateWithRefusedOption() {
 	r.set("options: {max_connections: 600, lower_case_table_names: 1}")
 	r.run(strings.Join(commands[:2], "\n"))
 	r.await("kubectl logs job/db-prepare | grep 'must stay'")
-	r.run("kubectl delete pod db-1")
+	r.delete("kubectl delete pod db-1")
 	r.await("kubectl logs db-1 -c init | grep 'must stay'")
 	r.set("options: {max_connections: 600}")
 	r.run(strings.Join(commands, "\n"))

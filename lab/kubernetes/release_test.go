@@ -55,6 +55,14 @@ func (r *release) helm(lines ...string) {
 	r.run(r.helmCommand())
 }
 
+// delete runs a kubectl delete of pods or claims that come back under the same names, and waits until the old ones are gone.
+// kubectl 1.34 can miss that one was replaced, and then waits forever (https://github.com/kubernetes/kubernetes/issues/135562).
+func (r *release) delete(command string) {
+	r.Helper()
+	r.run(command + " --wait=false")
+	r.await("kubectl get pods,pvc -o json | jq -e 'all(.items[]; .metadata.deletionTimestamp == null)'")
+}
+
 // secret returns one key of a Secret.
 func (r *release) secret(name, key string) string {
 	r.Helper()

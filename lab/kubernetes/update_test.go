@@ -163,7 +163,7 @@ func (r *release) scaleUpAndDown() {
 	r.replaceVolume("db-4", r.pods(members)["db-3"].Node)
 	const advice = "kubectl delete pvc/data-db-4 pod/db-4"
 	r.refusedBy("db-apply", "--set servers=5,stallMinutes=1", advice)
-	r.run(advice)
+	r.delete(advice)
 	r.scale(5)
 	r.scale(3)
 	r.untouched(pods)
