@@ -56,6 +56,11 @@ func TestHands(t *testing.T) {
 	t.Logf("writes waited %s:\n%s", gap.Round(time.Millisecond), text)
 
 	e.kill(after.Coordinator, sandbox.KillAgent) // another agent must serve the events
+	// An agent can restart between two polls of the client, so this one stays down until it is replaced.
+	e.eventually(20*time.Second, "another coordinator", func() (bool, string) {
+		coordinator := e.status().Coordinator
+		return coordinator != "" && coordinator != after.Coordinator, coordinator
+	})
 	e.start(after.Coordinator)
 	e.drilled(e.healthy().Primary)
 	e.connected()
