@@ -422,9 +422,8 @@ func TestRealPromotionWaitsForTheLastCommit(t *testing.T) {
 	if !b.MustStatus().ReadOnly {
 		t.Errorf("the new primary accepts writes, and shows %s of 1 rows", b.Value("SELECT COUNT(*) FROM app.t"))
 	}
-	if err := b.Primary.ConfigureSource(ctx, 0); err != nil {
-		t.Fatal(err)
-	}
+	// This releases the applier. Nothing may wait to see the setting, because the promotion then turns it on again.
+	b.Exec("SET GLOBAL rpl_semi_sync_master_enabled = OFF")
 	if answer := <-promoted; !answer.OK {
 		t.Fatalf("%+v", answer)
 	}
