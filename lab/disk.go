@@ -101,7 +101,20 @@ func newMySQLImage(ctx context.Context, mysqld, tmp string) (*os.File, error) {
 	if err := os.RemoveAll(filepath.Join(data, "auto.cnf")); err != nil {
 		return nil, err
 	}
+	if err := removeDoublewriteFiles(data); err != nil {
+		return nil, err
+	}
 	return newImage(ctx, "lab-mysql", mysqlDiskSize, root)
+}
+
+// removeDoublewriteFiles lets mysqld create these files anew, because mkfs.ext4 would store their zeros as holes.
+// With O_DIRECT, MySQL does not sync them, and an unsynced write to a hole does not survive a power loss.
+func removeDoublewriteFiles(data string) error {
+	files, err := filepath.Glob(filepath.Join(data, "*.dblwr"))
+	for _, path := range files {
+		err = errors.Join(err, os.Remove(path))
+	}
+	return err
 }
 
 // mountImage mounts an image. Its loop device is freed on unmount or with the mount namespace.

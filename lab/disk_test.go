@@ -5,13 +5,18 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"io"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"ha/api"
 	"ha/lab"
+	"ha/mysqlctl/mysqltest"
 )
 
 //ha:run mysql=long suite=lab-fast alone
@@ -47,6 +52,35 @@ func TestPowerLossDropsUnsyncedData(t *testing.T) {
 		s.must(err)
 		if string(text) != synced {
 			t.Errorf("%s has %d bytes and begins with %.8q, want only the %d synced bytes", path, len(text), text, len(synced))
+		}
+	}
+}
+
+// With O_DIRECT, MySQL does not sync its doublewrite files. A power loss would then drop what it has written to a hole,
+// and leave no whole copy of a torn page.
+//
+//ha:run mysql=long alone
+func TestDoublewriteFilesHaveNoHoles(t *testing.T) {
+	needLab(t)
+	mysqltest.SkipOnMariaDB(t, "it has no doublewrite files")
+	endShared()
+	s := &scene{T: t}
+	l, err := lab.Up(t.Context(), lab.Options{Hosts: 1, Clients: 1, Dir: labDir(), Mysqld: os.Getenv("HA_MYSQLD")})
+	s.must(err)
+	defer l.Down()
+	files, err := filepath.Glob(l.Hosts[0].Path(lab.MySQLDisk + "/data/*.dblwr"))
+	s.must(err)
+	if len(files) == 0 {
+		t.Fatal("mysqld has no doublewrite files")
+	}
+	for _, path := range files {
+		f, err := os.Open(path)
+		s.must(err)
+		size, sizeErr := f.Seek(0, io.SeekEnd)
+		hole, holeErr := f.Seek(0, unix.SEEK_HOLE)
+		s.must(errors.Join(sizeErr, holeErr, f.Close()))
+		if hole < size {
+			t.Errorf("%s has a hole at byte %d of %d", filepath.Base(path), hole, size)
 		}
 	}
 }
