@@ -107,7 +107,7 @@ func newMySQLImage(ctx context.Context, mysqld, tmp string) (*os.File, error) {
 	return newImage(ctx, "lab-mysql", mysqlDiskSize, root)
 }
 
-// removeDoublewriteFiles lets mysqld create these files anew, because mkfs.ext4 would store their zeros as holes.
+// removeDoublewriteFiles lets mysqld create these files itself, because mkfs.ext4 would store their zeros as holes.
 // With O_DIRECT, MySQL does not sync them, and an unsynced write to a hole does not survive a power loss.
 func removeDoublewriteFiles(data string) error {
 	files, err := filepath.Glob(filepath.Join(data, "*.dblwr"))
