@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"ha/internal/selinux"
 	"ha/internal/statefile"
 	"ha/mysqlctl/datadir"
+	"ha/mysqlctl/flavor"
 	"ha/mysqlctl/osuser"
 	"ha/mysqlctl/process"
 )
@@ -163,20 +165,20 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 	s.Options.logOverridden(userOpts, args)
 	s.Primary.scheduler.set(s.cfg.DataDir, startsPaused(fl, userOpts))
 	args = append(args, s.Options.expiryArgs(fl, args)...)
-	err = s.launch(ctx, args)
+	err = s.launch(ctx, fl, args)
 	if s.mayStartWithoutZone(err) {
 		args = append(args, withoutZone)
 		if _, err = s.Options.writeInitFile(ctx, fl, fill); err == nil {
-			err = s.launch(ctx, args)
+			err = s.launch(ctx, fl, args)
 		}
 	}
 	if option := s.Files.rollBackOption(fl, err); option != "" {
 		s.log.Info("rolling back the transactions that were only prepared when the data were copied")
-		if err = s.launch(ctx, append(args, option)); errors.Is(err, ErrExited) {
+		if err = s.launch(ctx, fl, append(args, option)); errors.Is(err, ErrExited) {
 			_, err = s.Options.writeInitFile(ctx, fl, fill)
 		}
 		if err == nil {
-			err = s.launch(ctx, args)
+			err = s.launch(ctx, fl, args)
 		}
 	}
 	if err != nil {
@@ -197,9 +199,9 @@ func (s *Server) start(ctx context.Context, truncate bool) error {
 }
 
 // launch runs mysqld with a complete command line, and waits until it answers queries.
-func (s *Server) launch(ctx context.Context, args []string) error {
+func (s *Server) launch(ctx context.Context, fl flavor.Flavor, args []string) error {
 	logEnd := fileSize(s.cfg.LogFile)
-	proc, err := s.Process.spawn(args)
+	proc, err := s.Process.spawn(args, environment(fl))
 	if err != nil {
 		_ = os.Remove(initFileOf(s.cfg.Socket))
 		return err
@@ -227,8 +229,14 @@ func (s *Process) openLog() (*os.File, error) {
 	return out, nil
 }
 
+// environment returns mysqld's environment. If a variable appears twice, the later value counts.
+func environment(fl flavor.Flavor) []string {
+	parent := "MYSQLD_PARENT_PID=" + strconv.Itoa(os.Getpid()) // without this variable, mysqld refuses the RESTART statement
+	return slices.Concat(fl.DefaultEnvironment(), os.Environ(), []string{parent, resolverOptions()})
+}
+
 // spawn starts mysqld as a child in its own session.
-func (s *Process) spawn(args []string) (*process.Process, error) {
+func (s *Process) spawn(args, env []string) (*process.Process, error) {
 	out, err := s.openLog()
 	if err != nil {
 		return nil, err
@@ -236,8 +244,7 @@ func (s *Process) spawn(args []string) (*process.Process, error) {
 	defer out.Close()
 	cmd := exec.Command(s.cfg.Mysqld, s.cfg.bindByAddress(args)...)
 	cmd.Stdout, cmd.Stderr = out, out
-	cmd.Env = append(os.Environ(), "MYSQLD_PARENT_PID="+strconv.Itoa(os.Getpid())) // without this variable, mysqld refuses the RESTART statement
-	cmd.Env = append(cmd.Env, resolverOptions())
+	cmd.Env = env
 	cmd.Dir = "/"
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if s.cfg.DieWithParent {

@@ -33,6 +33,8 @@ type Server interface {
 	UnblockHosts() string
 	// DefaultOptions returns ha's defaults for what the user has not configured.
 	DefaultOptions(configured option.Set) []string
+	// DefaultEnvironment returns the environment variables that the server gets unless the user has set them.
+	DefaultEnvironment() []string
 	// PluginOptions returns a --plugin-load-add option for each extra plugin whose settings appear in configured.
 	PluginOptions(configured option.Set) []string
 	// Initializer describes how to fill an empty data directory.

@@ -20,3 +20,5 @@ func (server) DefaultOptions(configured option.Set) (options []string) {
 	}
 	return options
 }
+
+func (server) DefaultEnvironment() []string { return nil }

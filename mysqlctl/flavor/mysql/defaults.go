@@ -20,6 +20,14 @@ func (d serverPart) DefaultOptions(configured option.Set) (options []string) {
 	return options
 }
 
+// DefaultEnvironment makes glibc return blocks of 4 MiB and more to the kernel when they are freed. Each worker of the
+// applier has a queue of 8 MiB. By default, glibc raises its threshold above that size and keeps such blocks in each of
+// its arenas, so that mysqld grows whenever the applier restarts. A fixed threshold also fixes the one for trimming,
+// which gets twice the value, as glibc would choose.
+func (serverPart) DefaultEnvironment() []string {
+	return []string{"MALLOC_MMAP_THRESHOLD_=4194304", "MALLOC_TRIM_THRESHOLD_=8388608"}
+}
+
 // configuresApplier reports whether the user has chosen the number of workers, or lets them commit in any order.
 func configuresApplier(configured option.Set) bool {
 	for name, o := range configured {
