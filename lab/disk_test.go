@@ -24,15 +24,22 @@ import (
 //ha:run mysql=release alone -all
 func TestDisk(t *testing.T) { strikeAll(t, "Disk and machine") }
 
-// A power loss keeps what was synced, and drops what was appended or overwritten since, on both disks of a host.
-func TestPowerLossDropsUnsyncedData(t *testing.T) {
-	needLab(t)
+// oneHost starts a lab with a single host, which ends with the test.
+func oneHost(t *testing.T) (*scene, *lab.Host) {
+	t.Helper()
 	endShared()
 	s := &scene{T: t}
 	l, err := lab.Up(t.Context(), lab.Options{Hosts: 1, Clients: 1, Dir: labDir(), Mysqld: os.Getenv("HA_MYSQLD")})
 	s.must(err)
-	defer l.Down()
-	h, synced := l.Hosts[0], strings.Repeat("s", 8192)
+	t.Cleanup(l.Down)
+	return s, l.Hosts[0]
+}
+
+// A power loss keeps what was synced, and drops what was appended or overwritten since, on both disks of a host.
+func TestPowerLossDropsUnsyncedData(t *testing.T) {
+	needLab(t)
+	s, h := oneHost(t)
+	synced := strings.Repeat("s", 8192)
 	offsets := map[string]int{}
 	for _, disk := range []string{lab.AgentDisk, lab.MySQLDisk} {
 		offsets[disk+"/overwritten"], offsets[disk+"/appended"] = 0, len(synced)
@@ -63,12 +70,8 @@ func TestPowerLossDropsUnsyncedData(t *testing.T) {
 func TestDoublewriteFilesHaveNoHoles(t *testing.T) {
 	needLab(t)
 	mysqltest.SkipOnMariaDB(t, "it has no doublewrite files")
-	endShared()
-	s := &scene{T: t}
-	l, err := lab.Up(t.Context(), lab.Options{Hosts: 1, Clients: 1, Dir: labDir(), Mysqld: os.Getenv("HA_MYSQLD")})
-	s.must(err)
-	defer l.Down()
-	files, err := filepath.Glob(l.Hosts[0].Path(lab.MySQLDisk + "/data/*.dblwr"))
+	s, h := oneHost(t)
+	files, err := filepath.Glob(h.Path(lab.MySQLDisk + "/data/*.dblwr"))
 	s.must(err)
 	if len(files) == 0 {
 		t.Fatal("mysqld has no doublewrite files")

@@ -197,6 +197,15 @@ func (e *e2e) kill(node, what string) {
 	}
 }
 
+// awaitOtherCoordinator waits until the cluster has a coordinator other than former.
+func (e *e2e) awaitOtherCoordinator(former string, bound time.Duration) {
+	e.Helper()
+	e.eventually(bound, "another coordinator", func() (bool, string) {
+		coordinator := e.status().Coordinator
+		return coordinator != "" && coordinator != former, coordinator
+	})
+}
+
 func (e *e2e) start(node string) {
 	e.Helper()
 	ctx, cancel := context.WithTimeout(e.Context(), 60*time.Second)
@@ -275,10 +284,7 @@ func TestAgentsKilled(t *testing.T) {
 	coordinator := st.Coordinator
 	at := time.Now()
 	e.kill(coordinator, sandbox.KillAgent)
-	e.eventually(10*time.Second, "another coordinator", func() (bool, string) {
-		now := e.status()
-		return now.Coordinator != "" && now.Coordinator != coordinator, now.Coordinator
-	})
+	e.awaitOtherCoordinator(coordinator, 10*time.Second)
 	took := time.Since(at)
 	t.Logf("coordinator replaced after %v", took.Round(time.Millisecond))
 	if took > 3*time.Second { // up to 1.2 s to detect the loss, and again after a split vote

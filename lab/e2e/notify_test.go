@@ -139,10 +139,7 @@ func TestNotify(t *testing.T) {
 	m = in.await(notify.Appeared, "HA-MYSQLD-DOWN", down)
 	t.Log(m.Text)
 	e.kill(st.Coordinator, sandbox.KillAgent)
-	e.eventually(10*time.Second, "another coordinator", func() (bool, string) {
-		now := e.status()
-		return now.Coordinator != "" && now.Coordinator != st.Coordinator, now.Coordinator
-	})
+	e.awaitOtherCoordinator(st.Coordinator, 10*time.Second)
 	e.start(st.Coordinator)
 	e.ha("mysqld", "start", down)
 	m = in.await(notify.Gone, "HA-MYSQLD-DOWN", down)

@@ -57,10 +57,7 @@ func TestHands(t *testing.T) {
 
 	e.kill(after.Coordinator, sandbox.KillAgent) // another agent must serve the events
 	// An agent can restart between two polls of the client, so this one stays down until it is replaced.
-	e.eventually(20*time.Second, "another coordinator", func() (bool, string) {
-		coordinator := e.status().Coordinator
-		return coordinator != "" && coordinator != after.Coordinator, coordinator
-	})
+	e.awaitOtherCoordinator(after.Coordinator, 20*time.Second)
 	e.start(after.Coordinator)
 	e.drilled(e.healthy().Primary)
 	e.connected()
