@@ -1,13 +1,12 @@
 package mysqlctl_test
 
 import (
-	"fmt"
-	"os"
-	"regexp"
 	"slices"
-	"strconv"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/prometheus/procfs"
 
 	"ha/mysqlctl/mysqltest"
 )
@@ -44,9 +43,11 @@ func TestUsersEnvironmentTakesPrecedence(t *testing.T) {
 	const name = "MALLOC_MMAP_THRESHOLD_"
 	t.Setenv(name, "1048576")
 	n := mysqltest.Start(t, 1)[0]
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", n.Process.PID()))
+	proc, err := procfs.NewProc(n.Process.PID())
 	must(t, err)
-	got := regexp.MustCompile(name+`=\d+`).FindAllString(string(text), -1)
+	variables, err := proc.Environ()
+	must(t, err)
+	got := slices.DeleteFunc(variables, func(v string) bool { return !strings.HasPrefix(v, name+"=") })
 	if want := []string{name + "=1048576"}; !slices.Equal(got, want) {
 		t.Errorf("mysqld has %q, want %q", got, want)
 	}
@@ -55,13 +56,12 @@ func TestUsersEnvironmentTakesPrecedence(t *testing.T) {
 // anonymousMB returns the resident memory of the server that no file backs.
 func anonymousMB(t *testing.T, n *mysqltest.Node) int {
 	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.Process.PID()))
+	proc, err := procfs.NewProc(n.Process.PID())
 	must(t, err)
-	match := regexp.MustCompile(`RssAnon:\s+(\d+) kB`).FindSubmatch(status)
-	if match == nil {
-		t.Fatalf("no RssAnon in:\n%s", status)
+	status, err := proc.NewStatus()
+	must(t, err)
+	if status.RssAnon == 0 {
+		t.Fatal("the kernel reports no RssAnon")
 	}
-	kilobytes, err := strconv.Atoi(string(match[1]))
-	must(t, err)
-	return kilobytes / 1024
+	return int(status.RssAnon >> 20)
 }
