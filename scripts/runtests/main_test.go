@@ -41,8 +41,8 @@ func TestSkips(t *testing.T) { t.Skip("never") }
 //ha:run none=manual suite=bad
 func TestBad(t *testing.T) {
 	t.Run("part", func(t *testing.T) { t.Error("the cause\nand more") })
-	t.Log("mysqld of n3:\nits log")
-	t.Log("mysqld on 127.0.3.2 (running: true), end of the error log:\nits log")
+	t.Error("a consequence\nand more")
+	t.Log("db1:\nits log")
 }
 
 //ha:run none=manual suite=exits
@@ -127,7 +127,7 @@ func TestSelectionsAndVerdicts(t *testing.T) {
 		{selection{tier: tierCI}, true, []string{"3 passed, 0 failed, 1 skipped", "it needs a server (such as TestArguments)"}},
 		{selection{tier: tierCI, server: "mysql"}, true, []string{"1 passed, 0 failed, 0 skipped"}},
 		{selection{tier: tierCI, packages: []string{"./b/..."}}, true, []string{"TestNamesake", "1 passed"}},
-		{selection{suite: "bad"}, false, []string{"FAILED: ./a TestBad none: the cause | and more\n", "0 passed, 1 failed"}},
+		{selection{suite: "bad"}, false, []string{"FAILED: ./a TestBad none: a_test.go:29: the cause | and more\n", "0 passed, 1 failed"}},
 		{selection{suite: "exits"}, false, []string{"exit status 3", "MISSING: ./a none: TestAfterTheExit", "0 passed, 1 failed"}},
 		{selection{suite: "renamed"}, false, nil},
 		{selection{packages: []string{"./a/", "./misspelt"}}, false, nil},

@@ -27,7 +27,7 @@ const (
 type result struct {
 	Package, Test, Variant string
 	Verdict                string
-	Reason                 string `json:",omitempty"` // the last message of a test that was skipped or has failed
+	Reason                 string `json:",omitempty"` // why the test was skipped, or its first error
 	Seconds                float64
 	// CPU is the processor time of the test and of the servers that it waited for. It is known only for a test that
 	// had a process of its own.
@@ -56,39 +56,38 @@ type outcome struct {
 
 // event is a line of go test -json.
 type event struct {
-	Action, Test, Output string
-	Elapsed              float64
+	Action, Test       string
+	Output, OutputType string
+	Elapsed            float64
 }
 
-var (
-	messageLine = regexp.MustCompile(`^ +\w+\.go:\d+: (.*)`)
-	// logHeading begins the end of a log, such as "mysqld of n3:", which fixtures print after a failure.
-	logHeading = regexp.MustCompile(`^\w+ of \w+:$|end of the error log:$`)
-)
+var messageLine = regexp.MustCompile(`^ +\w+\.go:\d+: (.*)`)
 
-// causeShown is how many bytes of its last message are kept for a test that has failed.
+// causeShown is how many bytes of its first error are shown for a test that has failed.
 const causeShown = 800
 
 // testEvents is what the events say about a top-level test.
 type testEvents struct {
 	event                        // the last one that began or ended it
 	message               string // the first line of the last message
-	details               string // its other lines
-	continues             bool   // the last line belongs to that message
+	cause                 string // the first error; what follows it is often only a log that a fixture prints
+	errors                int
 	subtests, subtestsRan bool
 }
 
-func (t *testEvents) addLine(line string) {
-	m := messageLine.FindStringSubmatch(line)
+func (t *testEvents) addOutput(e event) {
+	if m := messageLine.FindStringSubmatch(e.Output); m != nil {
+		t.message = m[1]
+	}
+	if e.OutputType == "error" {
+		t.errors++
+	}
 	switch {
-	case m != nil && !logHeading.MatchString(m[1]):
-		t.message, t.details, t.continues = m[1], "", true
-	case m == nil && t.continues && strings.HasPrefix(line, "        "):
-		if len(t.details) < causeShown {
-			t.details += " | " + strings.TrimSpace(line)
-		}
-	default:
-		t.continues = false
+	case t.errors != 1 || len(t.cause) >= causeShown:
+	case e.OutputType == "error":
+		t.cause = strings.TrimSpace(e.Output)
+	case e.OutputType == "error-continue":
+		t.cause += " | " + strings.TrimSpace(e.Output)
 	}
 }
 
@@ -96,7 +95,7 @@ func (t *testEvents) add(e event) {
 	isSubtest := strings.Contains(e.Test, "/")
 	switch {
 	case e.Action == "output":
-		t.addLine(e.Output)
+		t.addOutput(e)
 	case !slices.Contains([]string{"run", passed, failed, skipped}, e.Action):
 	case !isSubtest:
 		t.event = e
@@ -144,7 +143,7 @@ func (o *outcome) parse(j job, events []byte, failure error) error {
 		case t.Action == passed:
 			t.message = ""
 		case t.Action == failed:
-			t.message += t.details
+			t.message = cmp.Or(t.cause, t.message)
 		}
 		result := r.result(t.Action, t.message)
 		result.Seconds = t.Elapsed
