@@ -13,6 +13,7 @@ import (
 	"time"
 
 	driver "github.com/go-sql-driver/mysql"
+	"golang.org/x/sys/unix"
 
 	"ha/internal/polltest"
 	"ha/lab/hosts"
@@ -68,11 +69,20 @@ func (l *lab) must(err error) {
 	}
 }
 
+// ownDisk returns a directory in memory for a host's files. On a shared disk, the primary's commits would wait for
+// whatever else the machine writes, and that would count as a pause of the writers.
+func (l *lab) ownDisk() string {
+	dir := l.TempDir()
+	l.must(unix.Mount("tmpfs", dir, "tmpfs", 0, ""))
+	l.Cleanup(func() { l.must(unix.Unmount(dir, unix.MNT_DETACH)) })
+	return dir
+}
+
 // boot starts a host with its programs and configuration files.
 func (l *lab) boot(n *hosts.Network, i int, ha, secret string) {
 	addr := l.base + fmt.Sprint(i)
 	h := hoststest.Boot(l.T, n, hosts.Config{
-		Name: fmt.Sprint("db", i), Addr: addr, Mysqld: os.Getenv("HA_MYSQLD"), Setup: "mkdir run/mysqld var/log/mysql",
+		Name: fmt.Sprint("db", i), Addr: addr, Dir: l.ownDisk(), Mysqld: os.Getenv("HA_MYSQLD"), Setup: "mkdir run/mysqld var/log/mysql",
 		Files: map[string]string{"/usr/local/bin/ha": ha, "/etc/systemd/system/ha.service": manual.Path("deploy/systemd/ha.service")},
 	}, stepTimeout)
 	l.hosts[i] = h
