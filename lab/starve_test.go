@@ -62,14 +62,14 @@ func TestStarvation(t *testing.T) {
 			t.Logf("for %s, a login and a statement took %s; %d rows were written; %d new epochs, %d changes of the ack set, %d kills as hung or unsealed, %d to fence; ok %s later; %s",
 				*starve, median.Round(time.Millisecond), rows, epochs, changes, slowKills, s.count("reason=not-fenced"), v.Healthy.Round(time.Second), v.Rows)
 			switch {
-			case median < time.Second:
-				t.Error("the hosts were not slow enough to prove anything")
 			case slowKills > 0:
 				t.Error("a slow server was killed")
 			case tt.kind == lab.Mysqld && epochs > 0:
 				t.Error("a slow primary was replaced")
 			case changes > 4+int(*starve/(30*time.Second)):
 				t.Error("the ack set kept changing")
+			case median < time.Second: // last, because a server that was killed starts without the limit
+				t.Error("the hosts were not slow enough to prove anything")
 			}
 			if t.Failed() {
 				for _, h := range s.Hosts {

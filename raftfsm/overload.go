@@ -14,12 +14,12 @@ import (
 const (
 	// MaxSlowdown is the largest factor by which timeouts are extended.
 	MaxSlowdown = 20
-	// overloadedFrom is the slowdown from which optional work is postponed. A simple statement then takes a second.
-	overloadedFrom = 10
+	// OverloadedFrom is the slowdown from which optional work is postponed. A simple statement then takes a second.
+	OverloadedFrom = 10
 )
 
 // Overloaded reports whether the host is so slow that work that can wait should not be given to it.
-func (r *Report) Overloaded() bool { return r != nil && r.Slowdown >= overloadedFrom }
+func (r *Report) Overloaded() bool { return r != nil && r.Slowdown >= OverloadedFrom }
 
 // commonSlowdown returns the slowdown that most of the reporting data members have, or 0. A slow minority must not
 // delay a failover to healthy hosts.

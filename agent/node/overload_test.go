@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -15,11 +16,7 @@ func TestStarvedServerIsNotHung(t *testing.T) {
 			b.lead(1)
 			b.md.Set(func(f *nodetest.State) { f.ShortOfCPU, f.StatusDelay = starved, 6*time.Second })
 			time.Sleep(30 * time.Second)
-			reports, _ := b.co.all()
-			hung := false
-			for _, r := range reports {
-				hung = hung || r.Mysqld == raftfsm.MysqldHung
-			}
+			hung := b.reportedHung()
 			if last := b.co.last(); hung == starved || last.Overloaded() != starved {
 				t.Errorf("starved %t: hung %t, slowdown %d", starved, hung, last.Slowdown)
 			}
@@ -51,4 +48,68 @@ func TestSilentServerOnAStarvedHostIsHungInTheEnd(t *testing.T) {
 		b.md.Set(func(f *nodetest.State) { f.ShortOfCPU, f.Frozen = true, true })
 		b.within((raftfsm.MaxSlowdown+1)*time.Second, "a report of the hang", func() bool { return b.co.last().Mysqld == raftfsm.MysqldHung })
 	})
+}
+
+// A successor that is as short of CPU time as the primary would not answer either.
+func TestStarvedServerInAnOverloadedCluster(t *testing.T) {
+	for _, c := range []struct {
+		name      string
+		starved   bool
+		cluster   int
+		hungAfter time.Duration
+	}{
+		{"starved like the others", true, raftfsm.MaxSlowdown, 10 * time.Minute},
+		{"the others are only a little slow", true, 3, raftfsm.MaxSlowdown * time.Second},
+		{"not starved", false, raftfsm.MaxSlowdown, raftfsm.MaxSlowdown * time.Second},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			inBubble(t, func(b *bench) {
+				b.up()
+				b.lead(1)
+				b.co.set(func(co *coordinator) { co.grant.Slowdown = c.cluster })
+				time.Sleep(time.Second)
+				b.md.Set(func(f *nodetest.State) { f.ShortOfCPU, f.Frozen = c.starved, true })
+				time.Sleep(c.hungAfter - time.Second)
+				if b.reportedHung() {
+					b.t.Fatalf("it was reported as hung in less than %s", c.hungAfter)
+				}
+				b.within(2*time.Second, "a report of the hang", b.reportedHung)
+			})
+		})
+	}
+}
+
+func TestStarvedServerIsHungOnceTheOtherHostsRecover(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		b.lead(1)
+		b.co.set(func(co *coordinator) { co.grant.Slowdown = raftfsm.MaxSlowdown })
+		b.md.Set(func(f *nodetest.State) { f.ShortOfCPU, f.Frozen = true, true })
+		time.Sleep(2 * time.Minute)
+		if last := b.co.last(); b.reportedHung() || !last.Overloaded() {
+			b.t.Fatalf("mysqld is %s, with a slowdown of %d", last.Mysqld, last.Slowdown)
+		}
+		b.co.set(func(co *coordinator) { co.grant.Slowdown = 0 })
+		b.within(time.Second, "a report of the hang", b.reportedHung)
+	})
+}
+
+// The queries that follow a poll delay the next one, so the slowdown must not be forgotten during them.
+func TestStarvationIsNoticedBetweenPolls(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		b.lead(1)
+		b.md.Set(func(f *nodetest.State) {
+			f.ShortOfCPU, f.StatusDelay, f.ClusterIDDelay = true, 2*time.Second, 15*time.Second
+		})
+		time.Sleep(3 * time.Minute)
+		if b.reportedHung() {
+			t.Error("it was reported as hung")
+		}
+	})
+}
+
+func (b *bench) reportedHung() bool {
+	reports, _ := b.co.all()
+	return slices.ContainsFunc(reports, func(r raftfsm.Report) bool { return r.Mysqld == raftfsm.MysqldHung })
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
+	"ha/internal/wait"
 	"ha/mysqlctl"
 )
 
@@ -15,7 +17,11 @@ type account struct {
 
 // ClusterID returns the cluster that the data belongs to.
 func (s *Server) ClusterID(ctx context.Context) (id string, err error) {
-	err = s.read(ctx, "ClusterID", func() { id = s.cluster })
+	var takes time.Duration
+	err = s.read(ctx, "ClusterID", func() { id, takes = s.cluster, s.ClusterIDDelay })
+	if err == nil && takes > 0 && !wait.Sleep(ctx, takes) {
+		return "", ctx.Err()
+	}
 	return id, err
 }
 

@@ -93,6 +93,7 @@ type State struct {
 	StartFor       time.Duration
 	SealFor        time.Duration // how long it takes to stop a running receiver
 	StatusDelay    time.Duration
+	ClusterIDDelay time.Duration
 	BlocksLoopback bool                                        // a firewall keeps the receiver from connecting to its own agent
 	ReceiveLag     time.Duration                               // how much longer a transaction takes to reach the receiver
 	ApplyTime      time.Duration                               // how long the applier needs for each transaction, if it is slow

@@ -343,7 +343,7 @@ func (o *Observer) recordRefusal(err error, stopping bool, now time.Duration) {
 // silence returns how long mysqld has failed to answer a poll, or 0 if that is too short to count as a hang.
 // Time during which no poll was waiting for an answer is not counted.
 func (o *Observer) silence(now, upSince time.Duration) time.Duration {
-	if silent := now - max(o.at, o.asked-Heartbeat, upSince, o.resumed); o.awaited && silent > o.queryTimeout() {
+	if silent := now - max(o.at, o.asked-Heartbeat, upSince, o.resumed); o.awaited && silent > o.answerTimeout() {
 		return silent
 	}
 	return 0
@@ -370,7 +370,7 @@ const lockedEvery = time.Second
 
 // pollSlowFacts reads the values that rarely change: the cluster ID, the accounts and the disabled events.
 func (o *Observer) pollSlowFacts(ctx context.Context, run uint64, st mysqlctl.Status) {
-	ctx, cancel := context.WithTimeout(ctx, o.queryTimeout())
+	ctx, cancel := o.withGrowingTimeout(ctx, o.queryTimeout)
 	defer cancel()
 	cluster, clusterErr := o.md.Tables.ClusterID(ctx)
 	locked, lockedErr := o.md.Accounts.LockedAccounts(ctx)

@@ -11,19 +11,32 @@ import (
 	"ha/mysqlctl"
 )
 
-// overdueAfter is how long a poll may take before the kernel is asked why, and the interval at which it is asked again.
-const overdueAfter = 200 * time.Millisecond
+const (
+	// overdueAfter is how long a poll may take before the kernel is asked why, and the interval at which it is asked again.
+	overdueAfter = 200 * time.Millisecond
+	// starvedTimeout is how long a starved mysqld may take to answer while most hosts are overloaded. Its successor would
+	// be as slow, and would have more to do. There is a limit because a deadlocked server on such a host can look starved.
+	starvedTimeout = 10 * time.Minute
+)
 
 // queryTimeout returns the time that one query may take under the current load.
 func (o *Observer) queryTimeout() time.Duration { return o.cfg.Slowdown.Stretch(nodeutil.QueryTimeout) }
 
-// readStatus reads mysqld's status. Its timeout grows while mysqld is starved.
-func (o *Observer) readStatus(ctx context.Context) (mysqlctl.Status, error) {
+// answerTimeout returns how long mysqld may leave a poll unanswered before it counts as hung.
+func (o *Observer) answerTimeout() time.Duration {
+	if o.cfg.Slowdown.StarvedInOverloadedCluster() {
+		return starvedTimeout
+	}
+	return o.queryTimeout()
+}
+
+// withGrowingTimeout returns a context for queries that delay the next poll. While they are overdue, it measures
+// whether mysqld is starved, which extends the timeout.
+func (o *Observer) withGrowingTimeout(ctx context.Context, timeout func() time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
 	began := time.Now()
-	defer time.AfterFunc(overdueAfter, func() {
-		for starved := overdueAfter; ctx.Err() == nil && time.Since(began) < o.queryTimeout(); {
+	watch := time.AfterFunc(overdueAfter, func() {
+		for starved := overdueAfter; ctx.Err() == nil && time.Since(began) < timeout(); {
 			if from := time.Now(); o.md.Process.Starved(ctx, overdueAfter) {
 				starved += time.Since(from)
 				if starved > time.Since(began)/2 { // even a hung server has a busy moment
@@ -32,7 +45,18 @@ func (o *Observer) readStatus(ctx context.Context) (mysqlctl.Status, error) {
 			}
 		}
 		cancel(context.DeadlineExceeded)
-	}).Stop()
+	})
+	return ctx, func() {
+		watch.Stop()
+		cancel(nil)
+	}
+}
+
+// readStatus reads mysqld's status.
+func (o *Observer) readStatus(ctx context.Context) (mysqlctl.Status, error) {
+	began := time.Now()
+	ctx, cancel := o.withGrowingTimeout(ctx, o.answerTimeout)
+	defer cancel()
 	st, err := o.fence.Status(ctx)
 	switch {
 	case err == nil:

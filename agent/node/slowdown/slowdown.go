@@ -83,13 +83,26 @@ func (m *Meter) Own() int {
 
 // Stretch extends a timeout by the slowdown of this host or of the cluster, whichever is greater.
 func (m *Meter) Stretch(timeout time.Duration) time.Duration {
-	factor := max(m.Own(), 1)
+	own := m.Own()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.clock.Boottime()-m.clusterAt < 2*window {
-		factor = max(factor, m.cluster)
+	return timeout * time.Duration(max(own, m.clusterFactor(), 1))
+}
+
+// StarvedInOverloadedCluster reports whether mysqld is short of CPU time or memory while most hosts are overloaded.
+func (m *Meter) StarvedInOverloadedCluster() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	starved := m.starved.longest(m.clock.Boottime()) >= raftfsm.OverloadedFrom*unit
+	return starved && m.clusterFactor() >= raftfsm.OverloadedFrom
+}
+
+// clusterFactor returns the cluster's slowdown, or 0 if the coordinator has not told it recently.
+func (m *Meter) clusterFactor() int {
+	if m.clock.Boottime()-m.clusterAt >= 2*window {
+		return 0
 	}
-	return timeout * time.Duration(factor)
+	return m.cluster
 }
 
 // series holds the last delays of one kind.

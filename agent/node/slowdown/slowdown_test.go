@@ -41,3 +41,27 @@ func TestMeter(t *testing.T) {
 	c.now += 2 * window
 	want("without a coordinator", 0, time.Second)
 }
+
+func TestStarvedInOverloadedCluster(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		starved time.Duration
+		cluster int
+		age     time.Duration // of the cluster's slowdown
+		want    bool
+	}{
+		{"both", time.Second, raftfsm.OverloadedFrom, 0, true},
+		{"briefly starved", 300 * time.Millisecond, raftfsm.MaxSlowdown, 0, false},
+		{"the others are faster", time.Minute, raftfsm.OverloadedFrom - 1, 0, false},
+		{"without a coordinator", time.Minute, raftfsm.MaxSlowdown, 2 * window, false},
+	} {
+		c := &clock{time.Hour}
+		m := New(c)
+		m.SetCluster(tt.cluster)
+		c.now += tt.age
+		m.Starved(tt.starved)
+		if got := m.StarvedInOverloadedCluster(); got != tt.want {
+			t.Errorf("%s: got %t", tt.name, got)
+		}
+	}
+}
