@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"ha/internal/coded"
 	"ha/lab"
 )
 
@@ -54,13 +55,20 @@ func TestStarvation(t *testing.T) {
 			for _, end := range ends {
 				s.must(end())
 			}
+			ended := time.Now()
+			_, err = s.AwaitHealthy(t.Context(), time.Minute)
+			recovery := time.Since(ended)
+			if err != nil {
+				t.Error(err)
+			}
+			s.awaitAgentsAcknowledge()
 			v, err := s.Check(context.WithoutCancel(t.Context()), time.Minute)
 			if err != nil {
 				t.Error(err)
 			}
 			epochs, slowKills := v.Status.Epoch-before.Epoch, s.count("reason=hung")+s.count("reason=not-sealed")
 			t.Logf("for %s, a login and a statement took %s; %d rows were written; %d new epochs, %d changes of the ack set, %d kills as hung or unsealed, %d to fence; ok %s later; %s",
-				*starve, median.Round(time.Millisecond), rows, epochs, changes, slowKills, s.count("reason=not-fenced"), v.Healthy.Round(time.Second), v.Rows)
+				*starve, median.Round(time.Millisecond), rows, epochs, changes, slowKills, s.count("reason=not-fenced"), recovery.Round(time.Second), v.Rows)
 			switch {
 			case slowKills > 0:
 				t.Error("a slow server was killed")
@@ -79,6 +87,15 @@ func TestStarvation(t *testing.T) {
 			}
 		})
 	}
+}
+
+// awaitAgentsAcknowledge waits for the next attempt of agents that could not log in to the starved primary, and have
+// left the acknowledgements to mysqld. They pause for up to a minute.
+func (s *scene) awaitAgentsAcknowledge() {
+	s.eventually(time.Minute+5*time.Second, "the agents acknowledge again", func() (bool, string) {
+		codes := s.codes()
+		return !strings.Contains(codes, coded.CodeAgentAcks), codes
+	})
 }
 
 // medianStatement logs in to a server and runs a simple statement, again and again for d, and returns the median time.
