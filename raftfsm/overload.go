@@ -27,10 +27,10 @@ func (obs *Observations) commonSlowdown(s *State) int {
 	var factors []int
 	hosts := 0
 	for _, m := range s.Members {
-		if n := obs.node(m.ID); !m.Witness && !m.Follower && n.report != nil && obs.clock-n.at <= s.Policy.Lease {
+		if r := obs.recentReport(s, m.ID); !m.Witness && !m.Follower && r != nil {
 			hosts++
-			if n.report.Slowdown > 1 {
-				factors = append(factors, min(n.report.Slowdown, MaxSlowdown))
+			if r.Slowdown > 1 {
+				factors = append(factors, min(r.Slowdown, MaxSlowdown))
 			}
 		}
 	}
@@ -44,6 +44,26 @@ func (obs *Observations) commonSlowdown(s *State) int {
 
 // Slowdown returns the factor by which the cluster's timeouts are extended, or 0 if they are not.
 func (obs *Observations) Slowdown() int { return obs.slowdown }
+
+// AllOverloaded reports whether the primary's host is overloaded, and no replica that could replace it is on a faster one.
+func (obs *Observations) AllOverloaded(s *State) bool {
+	if !obs.recentReport(s, s.Primary).Overloaded() {
+		return false
+	}
+	return !slices.ContainsFunc(s.Members, func(m Member) bool {
+		r := obs.recentReport(s, m.ID)
+		promotable := !m.Witness && !m.Follower && !m.NoPromote
+		return promotable && r != nil && r.Mysqld == MysqldRunning && !r.Overloaded()
+	})
+}
+
+// recentReport returns a node's last report, or nil if that is older than a lease.
+func (obs *Observations) recentReport(s *State, id NodeID) *Report {
+	if n := obs.node(id); obs.clock-n.at <= s.Policy.Lease {
+		return n.report
+	}
+	return nil
+}
 
 // OrderTimeout returns how long to wait for the answer to an order, in real time.
 func (obs *Observations) OrderTimeout(o Order) time.Duration {

@@ -34,6 +34,34 @@ func TestOnlyASlowMajorityDelaysAFailover(t *testing.T) {
 	}
 }
 
+func TestAllOverloaded(t *testing.T) {
+	for _, c := range []struct {
+		name      string
+		slowdowns [3]int
+		third     func(*Member, *Report)
+		want      bool
+	}{
+		{name: "all", slowdowns: [3]int{20, 10, 20}, want: true},
+		{name: "only the replicas", slowdowns: [3]int{0, 20, 20}},
+		{name: "one replica is faster", slowdowns: [3]int{20, 20, 9}},
+		{"the fast one may not be promoted", [3]int{20, 20, 0}, func(m *Member, _ *Report) { m.NoPromote = true }, true},
+		{"the fast one is down", [3]int{20, 20, 0}, func(_ *Member, r *Report) { r.Mysqld = MysqldDown }, true},
+	} {
+		p := twoAcknowledge(t)
+		s, obs := &p.m.State, NewObservations("b", 0)
+		if c.third != nil {
+			c.third(&s.Members[2], p.v.Node(s.Members[2].ID).Report)
+		}
+		for i, n := range p.v.Nodes {
+			n.Report.Slowdown = c.slowdowns[i]
+			obs.Reported(n.Report)
+		}
+		if got := obs.AllOverloaded(s); got != c.want {
+			t.Errorf("%s: got %t", c.name, got)
+		}
+	}
+}
+
 // A slow poll can show the server as it was before its promotion.
 func TestStaleReportStartsNoFailover(t *testing.T) {
 	for _, stale := range []bool{false, true} {

@@ -264,6 +264,8 @@ type Grant struct {
 	IdleInterval time.Duration `json:"rest,omitempty"`
 	// Slowdown is the factor by which the node should extend its timeouts at least. It does not apply to the leases.
 	Slowdown int `json:"slowdown,omitempty"`
+	// AllOverloaded says that the primary's host and those of all possible successors are overloaded.
+	AllOverloaded bool `json:"all_overloaded,omitempty"`
 	// CompareDisks asks the node to skip no probe of its disk, because the primary's is slow and will be compared with it.
 	CompareDisks bool `json:"compare_disks,omitempty"`
 }

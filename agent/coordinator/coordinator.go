@@ -479,6 +479,7 @@ func (c *Coordinator) Report(ctx context.Context, report raftfsm.Report) (raftfs
 	c.tracker.reported(&s, r, c.Now())
 	if c.seen != nil {
 		g.IdleInterval, g.Slowdown = c.seen.IdleInterval(&s, r.Node), c.seen.Slowdown()
+		g.AllOverloaded = c.seen.AllOverloaded(&s)
 		g.CompareDisks = c.seen.ComparesDisks(&s)
 	}
 	c.mu.Unlock()
@@ -506,10 +507,11 @@ func (c *Coordinator) Report(ctx context.Context, report raftfsm.Report) (raftfs
 	c.renewed = began
 	c.mu.Unlock()
 	s = c.FSM.State()
-	idle, slowdown := g.IdleInterval, g.Slowdown
-	g = raftfsm.GrantFor(&s, r.Node)
-	g.IdleInterval, g.Slowdown = idle, slowdown
-	return g, nil
+	verified := raftfsm.GrantFor(&s, r.Node)
+	verified.IdleInterval = g.IdleInterval
+	verified.Slowdown = g.Slowdown
+	verified.AllOverloaded = g.AllOverloaded
+	return verified, nil
 }
 
 // readerLease returns how long the replica that sent r may hold the read-only virtual IP, or 0 if it may not.

@@ -55,18 +55,18 @@ func TestStarvedServerInAnOverloadedCluster(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		starved   bool
-		cluster   int
+		all       bool // all hosts are overloaded
 		hungAfter time.Duration
 	}{
-		{"starved like the others", true, raftfsm.MaxSlowdown, 10 * time.Minute},
-		{"the others are only a little slow", true, 3, raftfsm.MaxSlowdown * time.Second},
-		{"not starved", false, raftfsm.MaxSlowdown, raftfsm.MaxSlowdown * time.Second},
+		{"starved like the others", true, true, 10 * time.Minute},
+		{"a replica is faster", true, false, raftfsm.MaxSlowdown * time.Second},
+		{"not starved", false, true, raftfsm.MaxSlowdown * time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inBubble(t, func(b *bench) {
 				b.up()
 				b.lead(1)
-				b.co.set(func(co *coordinator) { co.grant.Slowdown = c.cluster })
+				b.co.set(func(co *coordinator) { co.grant.Slowdown, co.grant.AllOverloaded = raftfsm.MaxSlowdown, c.all })
 				time.Sleep(time.Second)
 				b.md.Set(func(f *nodetest.State) { f.ShortOfCPU, f.Frozen = c.starved, true })
 				time.Sleep(c.hungAfter - time.Second)
@@ -79,17 +79,17 @@ func TestStarvedServerInAnOverloadedCluster(t *testing.T) {
 	}
 }
 
-func TestStarvedServerIsHungOnceTheOtherHostsRecover(t *testing.T) {
+func TestStarvedServerIsHungOnceAnotherHostRecovers(t *testing.T) {
 	inBubble(t, func(b *bench) {
 		b.up()
 		b.lead(1)
-		b.co.set(func(co *coordinator) { co.grant.Slowdown = raftfsm.MaxSlowdown })
+		b.co.set(func(co *coordinator) { co.grant.AllOverloaded = true })
 		b.md.Set(func(f *nodetest.State) { f.ShortOfCPU, f.Frozen = true, true })
 		time.Sleep(2 * time.Minute)
 		if last := b.co.last(); b.reportedHung() || !last.Overloaded() {
 			b.t.Fatalf("mysqld is %s, with a slowdown of %d", last.Mysqld, last.Slowdown)
 		}
-		b.co.set(func(co *coordinator) { co.grant.Slowdown = 0 })
+		b.co.set(func(co *coordinator) { co.grant.AllOverloaded = false })
 		b.within(time.Second, "a report of the hang", b.reportedHung)
 	})
 }
@@ -105,6 +105,21 @@ func TestStarvationIsNoticedBetweenPolls(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		if b.reportedHung() {
 			t.Error("it was reported as hung")
+		}
+	})
+}
+
+func TestLockedQueryOnABusyHostDoesNotStopThePolls(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.up()
+		b.lead(1)
+		b.md.Set(func(f *nodetest.State) { f.ShortOfCPU, f.ClusterIDDelay = true, time.Hour })
+		time.Sleep(2 * time.Minute)
+		reports, _ := b.co.all()
+		for _, r := range reports {
+			if r.PollingFor > 2*time.Second || r.Mysqld == raftfsm.MysqldHung {
+				b.t.Fatalf("mysqld is %s, and a poll has waited for %s", r.Mysqld, r.PollingFor)
+			}
 		}
 	})
 }

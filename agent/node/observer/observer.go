@@ -370,7 +370,8 @@ const lockedEvery = time.Second
 
 // pollSlowFacts reads the values that rarely change: the cluster ID, the accounts and the disabled events.
 func (o *Observer) pollSlowFacts(ctx context.Context, run uint64, st mysqlctl.Status) {
-	ctx, cancel := o.withGrowingTimeout(ctx, o.queryTimeout)
+	timeout := o.queryTimeout() // it does not grow, because these queries may wait for a lock
+	ctx, cancel := o.watchQueries(ctx, func() time.Duration { return timeout })
 	defer cancel()
 	cluster, clusterErr := o.md.Tables.ClusterID(ctx)
 	locked, lockedErr := o.md.Accounts.LockedAccounts(ctx)
@@ -389,6 +390,7 @@ func (o *Observer) pollSlowFacts(ctx context.Context, run uint64, st mysqlctl.St
 	if o.run != run {
 		return
 	}
+	o.slowAt = o.clock.Boottime() // polls must not be held up again at once
 	if clusterErr == nil {
 		o.cluster = cluster
 	}

@@ -14,7 +14,7 @@ import (
 const (
 	// overdueAfter is how long a poll may take before the kernel is asked why, and the interval at which it is asked again.
 	overdueAfter = 200 * time.Millisecond
-	// starvedTimeout is how long a starved mysqld may take to answer while most hosts are overloaded. Its successor would
+	// starvedTimeout is how long a starved mysqld may take to answer while all hosts are overloaded. Its successor would
 	// be as slow, and would have more to do. There is a limit because a deadlocked server on such a host can look starved.
 	starvedTimeout = 10 * time.Minute
 )
@@ -30,9 +30,9 @@ func (o *Observer) answerTimeout() time.Duration {
 	return o.queryTimeout()
 }
 
-// withGrowingTimeout returns a context for queries that delay the next poll. While they are overdue, it measures
-// whether mysqld is starved, which extends the timeout.
-func (o *Observer) withGrowingTimeout(ctx context.Context, timeout func() time.Duration) (context.Context, context.CancelFunc) {
+// watchQueries returns a context for queries that delay the next poll. While they are overdue, it measures
+// whether mysqld is starved, and asks for the timeout again.
+func (o *Observer) watchQueries(ctx context.Context, timeout func() time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	began := time.Now()
 	watch := time.AfterFunc(overdueAfter, func() {
@@ -55,7 +55,7 @@ func (o *Observer) withGrowingTimeout(ctx context.Context, timeout func() time.D
 // readStatus reads mysqld's status.
 func (o *Observer) readStatus(ctx context.Context) (mysqlctl.Status, error) {
 	began := time.Now()
-	ctx, cancel := o.withGrowingTimeout(ctx, o.answerTimeout)
+	ctx, cancel := o.watchQueries(ctx, o.answerTimeout)
 	defer cancel()
 	st, err := o.fence.Status(ctx)
 	switch {

@@ -134,7 +134,7 @@ func (o *Observer) send(ctx context.Context, r raftfsm.Report, at time.Duration)
 		return g, err
 	}
 	o.fence.ApplyGrant(g, at)
-	o.cfg.Slowdown.SetCluster(g.Slowdown)
+	o.cfg.Slowdown.SetCluster(g)
 	return g, nil
 }
 

@@ -31,6 +31,7 @@ type Meter struct {
 	recurring     peak
 	starved       peak // since the last quick poll
 	cluster       int
+	allOverloaded bool
 	clusterAt     time.Duration
 }
 
@@ -62,11 +63,13 @@ func (m *Meter) Starved(d time.Duration) {
 	m.starved.add(m.clock.Boottime(), d)
 }
 
-// SetCluster records the slowdown that the coordinator allows for.
-func (m *Meter) SetCluster(factor int) {
+// SetCluster records what the coordinator says about the load of the hosts.
+func (m *Meter) SetCluster(g raftfsm.Grant) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.cluster, m.clusterAt = factor, m.clock.Boottime()
+	m.cluster = g.Slowdown
+	m.allOverloaded = g.AllOverloaded
+	m.clusterAt = m.clock.Boottime()
 }
 
 // Own returns how many times longer than usual this host needs, or 0 if it is not slow. It leaves out the cluster's
@@ -83,27 +86,25 @@ func (m *Meter) Own() int {
 
 // Stretch extends a timeout by the slowdown of this host or of the cluster, whichever is greater.
 func (m *Meter) Stretch(timeout time.Duration) time.Duration {
-	own := m.Own()
+	factor := max(m.Own(), 1)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return timeout * time.Duration(max(own, m.clusterFactor(), 1))
+	if m.knowsCluster() {
+		factor = max(factor, m.cluster)
+	}
+	return timeout * time.Duration(factor)
 }
 
-// StarvedInOverloadedCluster reports whether mysqld is short of CPU time or memory while most hosts are overloaded.
+// StarvedInOverloadedCluster reports whether mysqld is short of CPU time or memory while all hosts are overloaded.
 func (m *Meter) StarvedInOverloadedCluster() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	starved := m.starved.longest(m.clock.Boottime()) >= raftfsm.OverloadedFrom*unit
-	return starved && m.clusterFactor() >= raftfsm.OverloadedFrom
+	return starved && m.knowsCluster() && m.allOverloaded
 }
 
-// clusterFactor returns the cluster's slowdown, or 0 if the coordinator has not told it recently.
-func (m *Meter) clusterFactor() int {
-	if m.clock.Boottime()-m.clusterAt >= 2*window {
-		return 0
-	}
-	return m.cluster
-}
+// knowsCluster reports whether the coordinator has answered recently.
+func (m *Meter) knowsCluster() bool { return m.clock.Boottime()-m.clusterAt < 2*window }
 
 // series holds the last delays of one kind.
 type series struct {

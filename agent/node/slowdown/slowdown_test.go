@@ -34,7 +34,7 @@ func TestMeter(t *testing.T) {
 	want("while a poll is starved", 10, 10*time.Second)
 	m.Polled(time.Millisecond)
 	want("after one starved poll", 0, time.Second)
-	m.SetCluster(3)
+	m.SetCluster(raftfsm.Grant{Slowdown: 3})
 	want("in a slow cluster", 0, 3*time.Second)
 	m.Starved(time.Hour)
 	want("starved", raftfsm.MaxSlowdown, raftfsm.MaxSlowdown*time.Second)
@@ -46,18 +46,18 @@ func TestStarvedInOverloadedCluster(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		starved time.Duration
-		cluster int
-		age     time.Duration // of the cluster's slowdown
+		all     bool
+		age     time.Duration // of the coordinator's answer
 		want    bool
 	}{
-		{"both", time.Second, raftfsm.OverloadedFrom, 0, true},
-		{"briefly starved", 300 * time.Millisecond, raftfsm.MaxSlowdown, 0, false},
-		{"the others are faster", time.Minute, raftfsm.OverloadedFrom - 1, 0, false},
-		{"without a coordinator", time.Minute, raftfsm.MaxSlowdown, 2 * window, false},
+		{"both", time.Second, true, 0, true},
+		{"briefly starved", 300 * time.Millisecond, true, 0, false},
+		{"a replica is faster", time.Minute, false, 0, false},
+		{"without a coordinator", time.Minute, true, 2 * window, false},
 	} {
 		c := &clock{time.Hour}
 		m := New(c)
-		m.SetCluster(tt.cluster)
+		m.SetCluster(raftfsm.Grant{Slowdown: raftfsm.MaxSlowdown, AllOverloaded: tt.all})
 		c.now += tt.age
 		m.Starved(tt.starved)
 		if got := m.StarvedInOverloadedCluster(); got != tt.want {
