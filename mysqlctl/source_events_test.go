@@ -20,7 +20,8 @@ func TestEventsFollowThePrimary(t *testing.T) {
 		"CREATE DEFINER = `quo``ted@user`@localhost EVENT app.runs ON SCHEDULE EVERY 1 HOUR ON COMPLETION PRESERVE COMMENT 'as it was' DO INSERT INTO app.t (v) VALUES ('x')",
 		"CREATE DEFINER = missing EVENT `d``b`.`an ``event` ON SCHEDULE EVERY 1 DAY STARTS '2037-01-01' DO SELECT 1",
 		"CREATE EVENT app.never ON SCHEDULE EVERY 1 HOUR DISABLE DO SELECT 1",
-		"CREATE EVENT app.stopped ON SCHEDULE EVERY 1 HOUR DO SELECT 1",
+		// It must not be due: MySQL's scheduler writes an event's status back when it starts it, which can undo an ALTER.
+		"CREATE EVENT app.stopped ON SCHEDULE EVERY 1 HOUR STARTS '2037-01-01' DO SELECT 1",
 		"ALTER EVENT app.stopped DISABLE")
 	look := func(n *mysqltest.Node) string {
 		t.Helper()
