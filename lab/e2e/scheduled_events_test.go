@@ -16,6 +16,8 @@ func TestAgentStoppedRightAfterARebuildLeavesNoEventEnabled(t *testing.T) {
 	st := e.healthy()
 	replica := replicasOf(st)[0]
 	e.asRoot(st.Primary, "CREATE EVENT yearly ON SCHEDULE EVERY 1 YEAR DO SELECT 1")
+	// The agent leaves an event alone until the primary has recorded it, because a promotion would not enable it again.
+	e.awaitNumber([]string{st.Primary}, "SELECT COUNT(*) FROM ha.event_state", 1)
 	for range 3 {
 		e.ha("rebuild", "--node", replica, "--from", st.Primary)
 		e.signal(replica, sandbox.KillAgent, unix.SIGTERM)
