@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -15,14 +16,15 @@ func TestAgentStoppedRightAfterARebuildLeavesNoEventEnabled(t *testing.T) {
 	e := newMariaDB(t, "127.3.180.0")
 	st := e.healthy()
 	replica := replicasOf(st)[0]
-	e.asRoot(st.Primary, "CREATE EVENT yearly ON SCHEDULE EVERY 1 YEAR DO SELECT 1")
-	// The agent leaves an event alone until the primary has recorded it, because a promotion would not enable it again.
-	e.awaitNumber([]string{st.Primary}, "SELECT COUNT(*) FROM ha.event_state", 1)
-	for range 3 {
+	for events := int64(1); events <= 4; events++ {
+		e.asRoot(st.Primary, fmt.Sprintf("CREATE EVENT yearly%d ON SCHEDULE EVERY 1 YEAR DO SELECT 1", events))
 		e.ha("rebuild", "--node", replica, "--from", st.Primary)
+		// The agent leaves an event alone until it has the primary's record of it. If that is newer than the copy, it
+		// arrives between two of the agent's checks.
+		e.awaitNumber([]string{replica}, "SELECT COUNT(*) FROM ha.event_state", events)
 		e.signal(replica, sandbox.KillAgent, unix.SIGTERM)
-		if n := e.number(replica, "SELECT COUNT(*) FROM information_schema.EVENTS WHERE STATUS = 'SLAVESIDE_DISABLED'"); n != 1 {
-			t.Fatalf("%d events of the copy are disabled, want 1", n)
+		if n := e.number(replica, "SELECT COUNT(*) FROM information_schema.EVENTS WHERE STATUS = 'SLAVESIDE_DISABLED'"); n != events {
+			t.Fatalf("%d events of the copy are disabled, want %d", n, events)
 		}
 		e.start(replica)
 		e.healthy()
