@@ -5,7 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"ha/agent/node/internal/nodeutil"
 	"ha/agent/node/nodetest"
+	"ha/agent/node/observer"
 	"ha/raftfsm"
 )
 
@@ -109,19 +111,49 @@ func TestStarvationIsNoticedBetweenPolls(t *testing.T) {
 	})
 }
 
-func TestLockedQueryOnABusyHostDoesNotStopThePolls(t *testing.T) {
-	inBubble(t, func(b *bench) {
-		b.up()
-		b.lead(1)
-		b.md.Set(func(f *nodetest.State) { f.ShortOfCPU, f.ClusterIDDelay = true, time.Hour })
-		time.Sleep(2 * time.Minute)
-		reports, _ := b.co.all()
-		for _, r := range reports {
-			if r.PollingFor > 2*time.Second || r.Mysqld == raftfsm.MysqldHung {
-				b.t.Fatalf("mysqld is %s, and a poll has waited for %s", r.Mysqld, r.PollingFor)
-			}
-		}
-	})
+// However long the polls take, waiting for a lock is neither a hang nor a sign of overload.
+func TestLockedQueryOnABusyHostIsNoHang(t *testing.T) {
+	for poll := time.Duration(0); poll <= 900*time.Millisecond; poll += 50 * time.Millisecond {
+		t.Run(poll.String(), func(t *testing.T) {
+			inBubble(t, func(b *bench) {
+				b.up()
+				b.lead(1)
+				b.md.Set(func(f *nodetest.State) { f.ShortOfCPU, f.StatusDelay = true, poll })
+				time.Sleep(30 * time.Second)
+				slowdown := b.co.last().Slowdown
+
+				b.md.Set(func(f *nodetest.State) { f.ClusterIDDelay = time.Hour })
+				time.Sleep(2 * time.Minute)
+				longestPoll := nodeutil.QueryTimeout*time.Duration(max(slowdown, 1)) + poll
+				reports, _ := b.co.all()
+				for _, r := range reports {
+					if r.Mysqld == raftfsm.MysqldHung || r.PollingFor > longestPoll || r.Slowdown > slowdown {
+						b.t.Fatalf("mysqld is %s, a poll has waited for %s, and the slowdown has gone from %d to %d",
+							r.Mysqld, r.PollingFor, slowdown, r.Slowdown)
+					}
+				}
+			})
+		})
+	}
+}
+
+// The hang may begin at any moment of the locked query, which puts its detection off by one timeout at most.
+func TestHangBesideALockedQueryIsReported(t *testing.T) {
+	for after := time.Duration(0); after <= observer.RefreshEvery+nodeutil.QueryTimeout; after += time.Second {
+		t.Run(after.String(), func(t *testing.T) {
+			inBubble(t, func(b *bench) {
+				b.up()
+				b.lead(1)
+				b.md.Set(func(f *nodetest.State) { f.ClusterIDDelay = time.Hour })
+				time.Sleep(after)
+				b.md.Set(func(f *nodetest.State) { f.Frozen = true })
+				time.Sleep(2*nodeutil.QueryTimeout + time.Second)
+				if !b.reportedHung() {
+					b.t.Fatal("mysqld was not reported as hung")
+				}
+			})
+		})
+	}
 }
 
 func (b *bench) reportedHung() bool {

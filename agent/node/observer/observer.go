@@ -123,6 +123,7 @@ type Observer struct {
 	async          *asyncMark
 	recount        time.Duration // polls that began before this time do not set noTx
 	slowAt         time.Duration // when the accounts and the cluster ID were last read; 0 if never
+	slowUntil      time.Duration // when that reading ended, or will at the latest; no poll is sent meanwhile
 	stale          bool          // an order may have changed the accounts or the cluster ID
 	slowPostponed  time.Duration // the accounts and the cluster ID are not reread before this time
 	applierErr     applierError  // the last one
@@ -343,7 +344,8 @@ func (o *Observer) recordRefusal(err error, stopping bool, now time.Duration) {
 // silence returns how long mysqld has failed to answer a poll, or 0 if that is too short to count as a hang.
 // Time during which no poll was waiting for an answer is not counted.
 func (o *Observer) silence(now, upSince time.Duration) time.Duration {
-	if silent := now - max(o.at, o.asked-Heartbeat, upSince, o.resumed); o.awaited && silent > o.answerTimeout() {
+	silent := now - max(o.at, o.asked-Heartbeat, upSince, o.resumed, o.slowUntil)
+	if o.awaited && silent > o.answerTimeout() {
 		return silent
 	}
 	return 0
@@ -369,10 +371,15 @@ func (o *Observer) silentFor() time.Duration {
 const lockedEvery = time.Second
 
 // pollSlowFacts reads the values that rarely change: the cluster ID, the accounts and the disabled events.
+// These queries may wait for a lock, so their duration counts neither as silence nor as overload.
 func (o *Observer) pollSlowFacts(ctx context.Context, run uint64, st mysqlctl.Status) {
-	timeout := o.queryTimeout() // it does not grow, because these queries may wait for a lock
-	ctx, cancel := o.watchQueries(ctx, func() time.Duration { return timeout })
+	timeout := o.queryTimeout()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	o.mu.Lock()
+	o.slowUntil = o.clock.Boottime() + timeout
+	o.mu.Unlock()
+
 	cluster, clusterErr := o.md.Tables.ClusterID(ctx)
 	locked, lockedErr := o.md.Accounts.LockedAccounts(ctx)
 	accounts, accountsErr := o.md.Accounts.ReplicationAccounts(ctx)
@@ -387,10 +394,11 @@ func (o *Observer) pollSlowFacts(ctx context.Context, run uint64, st mysqlctl.St
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	o.slowUntil = o.clock.Boottime()
 	if o.run != run {
 		return
 	}
-	o.slowAt = o.clock.Boottime() // polls must not be held up again at once
+	o.slowAt = o.slowUntil // polls must not be held up again at once
 	if clusterErr == nil {
 		o.cluster = cluster
 	}

@@ -30,13 +30,13 @@ func (o *Observer) answerTimeout() time.Duration {
 	return o.queryTimeout()
 }
 
-// watchQueries returns a context for queries that delay the next poll. While they are overdue, it measures
-// whether mysqld is starved, and asks for the timeout again.
-func (o *Observer) watchQueries(ctx context.Context, timeout func() time.Duration) (context.Context, context.CancelFunc) {
+// watchPoll returns a context for a poll. While that is overdue, it measures whether mysqld is starved, which can
+// extend the timeout.
+func (o *Observer) watchPoll(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	began := time.Now()
 	watch := time.AfterFunc(overdueAfter, func() {
-		for starved := overdueAfter; ctx.Err() == nil && time.Since(began) < timeout(); {
+		for starved := overdueAfter; ctx.Err() == nil && time.Since(began) < o.answerTimeout(); {
 			if from := time.Now(); o.md.Process.Starved(ctx, overdueAfter) {
 				starved += time.Since(from)
 				if starved > time.Since(began)/2 { // even a hung server has a busy moment
@@ -55,7 +55,7 @@ func (o *Observer) watchQueries(ctx context.Context, timeout func() time.Duratio
 // readStatus reads mysqld's status.
 func (o *Observer) readStatus(ctx context.Context) (mysqlctl.Status, error) {
 	began := time.Now()
-	ctx, cancel := o.watchQueries(ctx, o.answerTimeout)
+	ctx, cancel := o.watchPoll(ctx)
 	defer cancel()
 	st, err := o.fence.Status(ctx)
 	switch {
