@@ -229,7 +229,7 @@ func TestDifferenceFromTheSourceOutlivesTheReceiver(t *testing.T) {
 		append(slices.Clip(verify), "--node", "db3"),
 		{"cutover", "--dry-run", "--user", "admin", "--password-file", r.file("password")},
 	} {
-		if code, said := r.try(finder...); code == coded.ExitOK {
+		if code, said := r.try(finder...); code == coded.ExitOK || !strings.Contains(said, "differ") {
 			t.Fatalf("ha %s finds no difference: %s", finder[0], said)
 		}
 		r.statusMatches("^degraded.*db2 may not have the data of 127")
@@ -238,7 +238,7 @@ func TestDifferenceFromTheSourceOutlivesTheReceiver(t *testing.T) {
 		r.statusMatches("^ok")
 		r.onSource("SET sql_log_bin = 0", "INSERT INTO app.fit VALUES (501)", "SET sql_log_bin = 1")
 	}
-	if code, said := r.try(verify...); code == coded.ExitOK {
+	if code, said := r.try(verify...); code != coded.ExitFailed || !strings.Contains(said, "differs  db2") {
 		t.Fatalf("no difference is found: %s", said)
 	}
 	r.statusMatches("^degraded.*db2 may not have the data of .*first difference: app, .*fit")
@@ -264,7 +264,8 @@ func TestRepairOfTheReceiverDoesNotClearTheOtherMembers(t *testing.T) {
 	account := []string{"--user", "admin", "--password-file", r.file("password")}
 
 	r.onSource("SET sql_log_bin = 0", "INSERT INTO app.fit VALUES (501)")
-	if code, said := r.try(append([]string{"verify", "--data"}, account...)...); code == coded.ExitOK {
+	verify := append([]string{"verify", "--data"}, account...)
+	if code, said := r.try(verify...); code != coded.ExitFailed || !strings.Contains(said, "differs  db2") {
 		t.Fatalf("no difference is found: %s", said)
 	}
 	r.statusMatches("^degraded.*db2 may not have the data of 127")
