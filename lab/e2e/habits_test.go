@@ -126,6 +126,12 @@ func TestKilledCommitIsReported(t *testing.T) {
 	e := newMariaDB(t, "127.3.142.0")
 	st := e.healthy()
 	e.load.Stop()
+	// The server finishes a commit whose client has gone. That one must not be taken for the commit below.
+	e.eventually(30*time.Second, "the end of the load's sessions", func() (bool, string) {
+		var sessions int
+		err := e.rootRow(t.Context(), st.Primary, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE USER = 'app'").Scan(&sessions)
+		return err == nil && sessions == 0, fmt.Sprint(sessions, " sessions, ", err)
+	})
 	db := e.root(st.Primary)
 	for _, r := range replicasOf(st) {
 		e.frozen(r, "agent")
