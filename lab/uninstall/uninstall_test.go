@@ -32,6 +32,9 @@ func TestUninstall(t *testing.T) {
 		h.Exec("chmod 600 /etc/ha/secret; systemctl enable --now ha ha-step-down")
 	}
 	db1.await("ha status")
+	for _, h := range servers { // an uninstall keeps the data that a copy has replaced, which go once the copy is verified
+		h.await("! test -e /var/lib/mysql.old")
+	}
 	db2.sql(schema)
 	db1.Exec("ha config set mysql.options.max_connections=77")
 	db1.await("ha switchover --to db1") // the event was enabled on db2
