@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -13,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ha/internal/polltest"
 )
 
 // Starve lets the host's processes of a kind, or all of them if kind is empty, run for only quota in each period.
@@ -30,13 +33,7 @@ func (h *Host) Starve(kind string, quota, period time.Duration) (end func() erro
 	if err != nil {
 		return nil, err
 	}
-	end = sync.OnceValue(func() error {
-		pids, err := os.ReadFile(filepath.Join(group, "cgroup.procs"))
-		for pid := range strings.FieldsSeq(string(pids)) {
-			err = errors.Join(err, moveProcess(pid, own))
-		}
-		return errors.Join(err, os.Remove(group))
-	})
+	end = sync.OnceValue(func() error { return removeGroup(group, own) })
 	for _, pid := range h.PIDs(kind) {
 		err = errors.Join(err, moveProcess(strconv.Itoa(pid), group))
 	}
@@ -47,6 +44,19 @@ func (h *Host) Starve(kind string, quota, period time.Duration) (end func() erro
 		return nil, errors.Join(fmt.Errorf("limit the CPU time of %s: %w", h.Name, err), end())
 	}
 	return end, nil
+}
+
+// removeGroup moves the processes of a cgroup to another one, and removes it. That can take several attempts, because
+// they may fork meanwhile, and one that is exiting cannot be moved.
+func removeGroup(group, to string) error {
+	_, err := polltest.Until(context.Background(), 30*time.Second, func() error {
+		pids, err := os.ReadFile(filepath.Join(group, "cgroup.procs"))
+		for pid := range strings.FieldsSeq(string(pids)) {
+			err = errors.Join(err, moveProcess(pid, to))
+		}
+		return errors.Join(err, os.Remove(group))
+	})
+	return err
 }
 
 const cgroupRoot = "/sys/fs/cgroup"
