@@ -66,16 +66,20 @@ func (d *facts) passedOver(executed, received gtid.Set) (passed gtid.Set) {
 
 // provenErrant returns the transactions that are certain to be errant on a member. The primary's report may be too
 // old to show a recent transaction, so only those count that the member had before that report, according to its
-// own report or its checkpoint. Transactions that its agent has not yet checked for row changes are left out.
+// own reports or its checkpoint. Transactions that its agent has not yet checked for row changes are left out.
 func (d *facts) provenErrant(p, n *NodeView) gtid.Set {
 	errant := d.errantOf(p, n.Report).Minus(d.unexamined(p, n))
-	switch {
-	case errant.IsEmpty() || p.Seen > n.Seen:
+	if errant.IsEmpty() || p.Seen > n.Seen {
 		return errant
-	case p.ReportAge < n.CheckpointAge:
-		return errant.Intersect(d.s.Checkpoint(n.ID))
 	}
-	return gtid.Set{}
+	var had gtid.Set
+	if n.Earlier != nil {
+		had = d.errantOf(p, n.Earlier)
+	}
+	if p.ReportAge < n.CheckpointAge {
+		had = had.Union(d.s.Checkpoint(n.ID))
+	}
+	return errant.Intersect(had)
 }
 
 // writtenByMembers returns the transactions of set that originated on a member. All others came from the

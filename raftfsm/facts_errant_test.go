@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -29,6 +30,35 @@ func TestPassedOver(t *testing.T) {
 		}
 		if got := (&facts{s: &s}).passedOver(set(tc.executed), set(tc.received)); !got.Equal(set(tc.want)) {
 			t.Errorf("%s: got %s, want %s", tc.name, got, tc.want)
+		}
+	}
+}
+
+// In any order of reports, a transaction counts as errant exactly when the primary has reported after its first sighting.
+func TestErrantStaysProven(t *testing.T) {
+	const own = "b0000000-0000-0000-0000-000000000001"
+	const reports = 8
+	for order := range 1 << reports {
+		s, obs := observedState(), NewObservations("c", 0)
+		obs.View(&s, nil)
+		var written, proven gtid.Set
+		for i := range reports {
+			r := replicaReport("b", uint64(i+1))
+			if fromPrimary := order>>i&1 == 1; fromPrimary || i == 0 {
+				r = replicaReport("a", uint64(i+1))
+				proven = written
+			} else {
+				written = written.Union(gtid.MustParse(fmt.Sprint(own, ":", i)))
+				r.Executed = written
+			}
+			obs.Reported(r)
+			v := obs.View(&s, nil)
+			if written.IsEmpty() {
+				continue
+			}
+			if got := newJudge(&s, &v).provenErrant(v.Node("a"), v.Node("b")); !got.Equal(proven) {
+				t.Fatalf("order %08b, report %d: proven %q, want %q", order, i, got, proven)
+			}
 		}
 	}
 }

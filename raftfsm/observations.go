@@ -37,6 +37,8 @@ type observedNode struct {
 	at          time.Duration // when the report came
 	clockBehind time.Duration // how far the clock was behind real time then
 	seen        uint64
+	earlier     *Report // the last replaced report that a report of the primary had followed
+	earlierSeen uint64
 	applying    ApplyMeter
 	orders      map[Op]*sentOrder
 	attachedAt  time.Duration // when the node was last seen connected to the primary
@@ -114,6 +116,10 @@ func (obs *Observations) Reported(r *Report) (before *Report) {
 	}
 	obs.recordPauses(n, before, r)
 	n.replaced = false
+	if obs.primarySeen() > n.seen {
+		n.earlier = before
+		n.earlierSeen = n.seen
+	}
 	obs.seen++
 	n.report = r
 	n.at = obs.clock
@@ -130,6 +136,14 @@ func (obs *Observations) Reported(r *Report) (before *Report) {
 	}
 	n.report = obs.measureLag(n, r)
 	return before
+}
+
+// primarySeen returns the sequence number of the primary's latest report, or 0.
+func (obs *Observations) primarySeen() uint64 {
+	if p := obs.nodes[obs.history.primary]; p != nil {
+		return p.seen
+	}
+	return 0
 }
 
 // Replaced records that a new node with this member's name or address waits to join.
@@ -250,6 +264,9 @@ func (obs *Observations) nodeView(id NodeID, servers []RaftServer) NodeView {
 		nv.ReportAge = obs.clock - n.at
 		nv.ApplierErrorFor = n.at - n.applyingAt
 		nv.RunFor = obs.clock - n.runAt
+	}
+	if primary := obs.primarySeen(); n.earlierSeen < primary && primary < n.seen {
+		nv.Earlier = n.earlier
 	}
 	nv.RealAge = nv.Age + obs.active - obs.clock - n.clockBehind
 	nv.Pause, nv.SourcePause = n.pauses.longest(obs.clock), n.source.longest(obs.clock)

@@ -36,6 +36,8 @@ type NodeView struct {
 	// Seen is the report's sequence number among all reports and answers received. Comparing two such numbers
 	// shows which message arrived later.
 	Seen uint64
+	// Earlier is the node's last report before the primary's latest one, if the node has reported again since. Else it is nil.
+	Earlier *Report
 	// Pause is the longest recent interval without a message from the node. SourcePause is the longest in which the
 	// node received nothing from its replication source. Zero means not known yet.
 	Pause, SourcePause time.Duration
