@@ -38,6 +38,11 @@ type EngineReport struct {
 	Inapplicable bool `json:"inapplicable,omitempty"`
 }
 
+// KnowsCopyTools reports whether the agent has looked for its copy tools. It has not right after its start.
+func (r *Report) KnowsCopyTools() bool {
+	return slices.ContainsFunc(r.Engines, func(e EngineReport) bool { return e.Engine.Streams() && slices.Contains(Engines, e.Engine) })
+}
+
 // defaultEngines returns the engines to try for a recipient, in order of preference. The primary's report counts
 // too, because a recipient that has just started may not have reported its engines.
 func defaultEngines(s *State, v *View, recipient NodeID) []Engine {
@@ -66,6 +71,9 @@ func checkDatadir(m Member, r *Report, e Engine) Refusal {
 // checkEngine returns why a host cannot copy with an engine.
 func checkEngine(m Member, r *Report, e Engine) Refusal {
 	why := "its agent does not report support for that tool"
+	if !r.KnowsCopyTools() {
+		why += "; if it has just started, try again in a few seconds"
+	}
 	if !e.Streams() {
 		e, why = EngineClone, ""
 	}

@@ -82,3 +82,25 @@ func TestRebuildRefused(t *testing.T) {
 func errantRow(r map[raftfsm.NodeID]*raftfsm.Report) {
 	r["c"].Executed = r["c"].Executed.Union(gtid.MustParse(uuidOf("c") + ":1"))
 }
+
+// A request waits for an agent that has just started, and is still looking for its copy tools.
+func TestRebuildWaitsForEnginesOfStartingAgent(t *testing.T) {
+	settledCluster(t, func(t *testing.T, c *Coordinator, srv *fakeServers) {
+		find := func(id raftfsm.NodeID) {
+			srv.mu.Lock()
+			defer srv.mu.Unlock()
+			srv.reports[id].Engines = []raftfsm.EngineReport{{Engine: raftfsm.EngineXtraBackup}}
+		}
+		srv.mu.Lock()
+		srv.reports["b"].Engines = []raftfsm.EngineReport{{Engine: raftfsm.EngineReplay, Unavailable: "its data were adopted"}}
+		srv.mu.Unlock()
+		find("a")
+		find("c")
+		time.Sleep(followGrace)
+		time.AfterFunc(time.Second, func() { find("b") })
+		ask := api.AskRebuild{Node: "b", Copying: raftfsm.Copying{Engine: raftfsm.EngineXtraBackup}, DryRun: true}
+		if _, err := c.AskRebuild(t.Context(), ask); err != nil {
+			t.Error(err)
+		}
+	}, "a", "b", "c", "w")
+}

@@ -26,6 +26,8 @@ const (
 	catchUpTime = 1650 * time.Millisecond
 	// followGrace is how long replicas may need to start replicating from a new primary.
 	followGrace = 5 * time.Second
+	// engineSearchTime is how long a starting agent may need to find its copy tools.
+	engineSearchTime = 20 * time.Second
 )
 
 // ErrNoCoordinator means that the cluster has no coordinator.
@@ -82,7 +84,7 @@ func (c *Coordinator) record(ctx context.Context, plan func(s *raftfsm.State, v 
 }
 
 // isTransient reports whether a refusal may soon no longer apply: the ack set is changing, an epoch has
-// just begun, or this coordinator has only just started to receive reports.
+// just begun, an agent has just started, or this coordinator has only just started to receive reports.
 func isTransient(s *raftfsm.State, v *raftfsm.View, no raftfsm.Refusal) bool {
 	switch no.Code {
 	case coded.CodeInProgress:
@@ -96,8 +98,15 @@ func isTransient(s *raftfsm.State, v *raftfsm.View, no raftfsm.Refusal) bool {
 		return v.Leading <= s.Policy.DeadAfter || v.PhaseAge <= followGrace
 	case coded.CodeNotSettled:
 		return s.Phase == raftfsm.PhasePromote
+	case coded.CodeNoEngine:
+		return slices.ContainsFunc(s.DataMembers(), func(m raftfsm.Member) bool { return seeksEngines(v.Node(m.ID)) })
 	}
 	return false
+}
+
+// seeksEngines reports whether an agent has just started, and has not yet reported its copy tools.
+func seeksEngines(n *raftfsm.NodeView) bool {
+	return n.Report != nil && !n.Report.KnowsCopyTools() && n.RunFor <= engineSearchTime
 }
 
 // refusalError is the reason why a request is refused. [Coordinator.record] retries the request if it is temporary.

@@ -59,13 +59,7 @@ func (svc *Service) role() engine.Role {
 // not running, as is common before a rebuild, the version is read from the mysqld binary.
 func (svc *Service) detectEngines(ctx context.Context) {
 	for err := error(nil); err == nil; err = wait.Idle(ctx, enginesEvery) {
-		limited, cancel := context.WithTimeout(ctx, host.ProbeTimeout)
-		option, err := mysqlctl.ExternalDataOption(limited, host.MysqldConfig(svc.Config, 0, ""))
-		cancel()
-		if err != nil { // mysqld itself will fail to start with unreadable options
-			svc.Log.Debug("cannot read mysqld's options", "err", err)
-		}
-		svc.externalData.Store(&option)
+		svc.findExternalData(ctx)
 		version := svc.LastReport().Version
 		if version == "" {
 			limited, cancel := context.WithTimeout(ctx, host.ProbeTimeout)
@@ -85,6 +79,22 @@ func (svc *Service) detectEngines(ctx context.Context) {
 			}
 		}
 		svc.engines.Store(&all)
+	}
+}
+
+// findExternalData reads mysqld's options, and records the one that puts data files outside the data directory.
+func (svc *Service) findExternalData(ctx context.Context) {
+	limited, cancel := context.WithTimeout(ctx, host.ProbeTimeout)
+	defer cancel()
+	option, err := mysqlctl.ExternalDataOption(limited, host.MysqldConfig(svc.Config, 0, ""))
+	if err != nil {
+		svc.Log.Debug("cannot read mysqld's options", "err", err)
+	}
+	switch {
+	case err == nil:
+		svc.externalData.Store(&option)
+	case limited.Err() == nil: // mysqld itself will fail to start with unreadable options
+		svc.externalData.CompareAndSwap(nil, new(""))
 	}
 }
 
@@ -126,7 +136,13 @@ func (svc *Service) NoCopy() string {
 			return "the agent's own directory " + own + " is inside mysql.data_dir and a rebuild would replace it: move it elsewhere"
 		}
 	}
-	if option := svc.externalData.Load(); option != nil && *option != "" {
+	if svc.externalData.Load() == nil { // the agent has just started
+		svc.findExternalData(context.Background())
+	}
+	switch option := svc.externalData.Load(); {
+	case option == nil:
+		return "mysqld's options could not be read in time, so it is not known where its data files are: try again"
+	case *option != "":
 		return "some data files are outside the data directory (" + *option + ") and would not be replaced by a rebuild"
 	}
 	return ""

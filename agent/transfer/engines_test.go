@@ -43,8 +43,11 @@ func TestEnginesOfAHost(t *testing.T) {
 		a.FillReport(&r)
 		return r.Engines
 	}
-	if got := engines(); got != nil || a.NoCopy() != "" {
+	if got := engines(); got != nil {
 		t.Errorf("before anybody has looked: %+v", got)
+	}
+	if a.NoCopy() == "" {
+		t.Error("an agent that has just started allows a rebuild")
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})

@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -29,9 +28,5 @@ func TestAgentStoppedRightAfterARebuildLeavesNoEventEnabled(t *testing.T) {
 		}
 		e.start(replica)
 		e.healthy()
-		e.eventually(time.Minute, "the restarted agent has found mariadb-backup", func() (bool, string) {
-			code, said := e.try("rebuild", "--node", replica, "--from", st.Primary, "--dry-run")
-			return code == 0, said
-		})
 	}
 }
