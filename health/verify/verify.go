@@ -481,14 +481,33 @@ var errLockTimeout = errors.New("the replicas did not catch up before the row lo
 
 // checksumLocked locks rows on the primary until the other nodes have caught up, and returns all checksums.
 func (c *Comparer) checksumLocked(ctx context.Context, t compare.Table, g compare.Range, with []Remote) (own compare.Sum, answers []api.DataNote, err error) {
-	limited, cancel := context.WithTimeoutCause(ctx, lockTimeout, errLockTimeout)
-	defer cancel()
-	lock, err := c.Own.Reader(limited) // canceling the context always releases the locks
+	locking, release := context.WithCancel(ctx)
+	defer release()
+	lock, err := c.Own.Reader(locking) // canceling the context always releases the locks
 	if err != nil {
 		return own, nil, err
 	}
 	unlock := sync.OnceFunc(lock.Close)
 	defer unlock()
+	reading := ctx
+	if !t.SupportsSnapshots() { // the table stays locked while it is read
+		reading = locking
+	}
+	view, err := c.Own.Reader(reading)
+	if err != nil {
+		return own, nil, err
+	}
+	defer view.Close()
+
+	// The limit begins after the logins, which can be slow and block nobody.
+	limited, cancel := context.WithTimeoutCause(ctx, lockTimeout, errLockTimeout)
+	defer cancel()
+	defer context.AfterFunc(limited, release)()
+	defer func() {
+		if limited.Err() != nil { // only this kills a statement that still waits, and it must precede Close
+			release()
+		}
+	}()
 	if err := lock.LockRange(limited, t, g); err != nil {
 		return own, nil, err
 	}
@@ -499,15 +518,6 @@ func (c *Comparer) checksumLocked(ctx context.Context, t compare.Table, g compar
 	if err != nil {
 		return own, nil, err
 	}
-	reading := ctx
-	if !t.SupportsSnapshots() { // the table stays locked while it is read
-		reading = limited
-	}
-	view, err := c.Own.Reader(reading)
-	if err != nil {
-		return own, nil, err
-	}
-	defer view.Close()
 	if t.SupportsSnapshots() {
 		if err := view.Snapshot(limited); err != nil {
 			return own, nil, err

@@ -14,6 +14,7 @@ import (
 
 	"ha/api"
 	"ha/mysqlctl"
+	"ha/mysqlctl/compare"
 	"ha/mysqlctl/external"
 	"ha/mysqlctl/mysqltest"
 )
@@ -241,6 +242,27 @@ func TestCompareGrowingTable(t *testing.T) {
 	other.Client.Transport = late{other.Client.Transport, 3 * chunkTime / 2}
 	defer write(ctx, t, p, r, insert+"5")()
 	if got := run(ctx, t, p.Tables, other, "app.t"); got.Rows < 3000 || len(got.Differences)+len(got.Open) == 0 || len(got.Differences) > 1 {
+		t.Errorf("%+v", got)
+	}
+}
+
+// slowLogin is a server on an overloaded host.
+type slowLogin struct{ Reference }
+
+func (s slowLogin) Reader(ctx context.Context) (*compare.Reader, error) {
+	time.Sleep(lockTimeout)
+	return s.Reference.Reader(ctx)
+}
+
+// The time of a login does not count against the limit on locks.
+//
+//ha:run mysql=long mariadb=long mysql-9=release
+func TestCompareWithSlowLogins(t *testing.T) {
+	nodes := mysqltest.Start(t, 2)
+	p, r := mysqltest.Primary(t, 0, nodes...), nodes[1]
+	ctx := mysqltest.Ctx(t, 2*time.Minute)
+	session(ctx, t, p, "SET sql_log_bin = 0", "INSERT INTO app.t (v) VALUES ('only here')", "SET sql_log_bin = 1")
+	if got := run(ctx, t, slowLogin{p.Tables}, serve(t, r), "app.t"); len(got.Differences) != 1 || len(got.Open) > 0 {
 		t.Errorf("%+v", got)
 	}
 }
