@@ -2,6 +2,7 @@ package xtra
 
 import (
 	"io/fs"
+	"os"
 	"path/filepath"
 )
 
@@ -34,10 +35,19 @@ func DiskUsage(dir string) int64 { return diskUsage(dir, func(string) bool { ret
 // OldSize returns the disk usage of all old data directories, including those kept for an operator.
 func (p Place) OldSize() int64 {
 	var n int64
-	for _, dir := range append(p.Kept(), p.Old()) {
+	for _, dir := range p.OldDirs() {
 		n += DiskUsage(dir)
 	}
 	return n
+}
+
+// OldDirs returns the old data directories that exist, including those kept for an operator.
+func (p Place) OldDirs() []string {
+	dirs := p.Kept()
+	if _, err := os.Stat(p.Old()); err == nil {
+		dirs = append(dirs, p.Old())
+	}
+	return dirs
 }
 
 // Kept returns the directories that [Place.KeepOld] has made.

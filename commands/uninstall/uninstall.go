@@ -21,6 +21,7 @@ import (
 	"ha/internal/fsutil"
 	"ha/internal/statefile"
 	"ha/raftfsm"
+	"ha/xtra"
 )
 
 // retiredSuffix is appended to the name of the configuration file, so that no agent starts by accident.
@@ -157,7 +158,9 @@ func (u *Uninstall) warnings() (text string) {
 // Result describes the host after Run, and what is left to do.
 func (u *Uninstall) Result() string {
 	text := "done: " + u.cfg.Name + " runs without ha, and the package can be removed\n"
-	if kept, _ := filepath.Glob(filepath.Join(u.cfg.DataDir, "*")); len(kept) > 0 {
+	kept, _ := filepath.Glob(filepath.Join(u.cfg.DataDir, "*"))
+	kept = append(kept, xtra.Place{DataDir: u.cfg.MySQL.DataDir}.OldDirs()...)
+	if len(kept) > 0 {
 		text += "kept, because they may hold data or your own files: " + strings.Join(kept, ", ") + "\n"
 	}
 	if u.isPrimary() {

@@ -196,3 +196,19 @@ func TestUnitsAreSwitchedAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestResultNamesOldData(t *testing.T) {
+	var u Uninstall
+	u.cfg.DataDir = t.TempDir()
+	u.cfg.MySQL.DataDir = filepath.Join(t.TempDir(), "mysql")
+	for _, suffix := range []string{".kept-1", ".old"} {
+		dir := u.cfg.MySQL.DataDir + suffix
+		if strings.Contains(u.Result(), dir) {
+			t.Errorf("%s is named, but does not exist", dir)
+		}
+		write(t, filepath.Join(dir, "ibdata1"), "")
+		if !strings.Contains(u.Result(), dir) {
+			t.Errorf("%s is not named:\n%s", dir, u.Result())
+		}
+	}
+}
