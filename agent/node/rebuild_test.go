@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -561,4 +562,39 @@ func TestRebuildCrashPoints(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The coordinator may order a rebuild before the agent has reported why there must be none.
+func TestRebuildChecksForObstaclesItself(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		const why = "undo logs elsewhere"
+		b.oldData()
+		b.cfg.NoCopy = func() string { return why }
+		b.up()
+		b.mustOrder(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpRebuild, Lease: 5, Source: &raftfsm.Source{Host: "donor", Port: 3306}})
+		time.Sleep(5 * time.Second)
+		if got := b.co.last().Rebuild; got == nil || got.Err != why {
+			t.Errorf("the rebuild: %+v", got)
+		}
+	})
+}
+
+// withMyISAM is a data directory with a table that CLONE does not copy.
+type withMyISAM struct{ mysqld.Files }
+
+func (withMyISAM) Uncloned(context.Context) ([]string, error) { return []string{"shop.t (MyISAM)"}, nil }
+
+// A server that its agent has to start is never reported as a complete source for CLONE if it is none.
+func TestUnclonedTablesAreKnownWhenMysqldStarts(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		b.cfg.Mysqld.Files = withMyISAM{b.cfg.Mysqld.Files}
+		b.begin()
+		b.mustOrder(raftfsm.Order{Token: tok(1, 10, 1), Op: raftfsm.OpStart})
+		time.Sleep(time.Second)
+		r := b.co.last()
+		named := slices.ContainsFunc(r.Engines, func(e raftfsm.EngineReport) bool { return e.SkippedTables != "" })
+		if r.Mysqld != raftfsm.MysqldRunning || !named {
+			t.Errorf("mysqld is %s, with the engines %+v", r.Mysqld, r.Engines)
+		}
+	})
 }

@@ -107,11 +107,8 @@ func (rb *Rebuilder) InspectData() {
 	rb.space.dir = rb.place.DataDir
 }
 
-// findUncloned finds the tables whose rows a clone of this server would lack.
+// findUncloned finds the tables whose rows a clone of this server would lack. It reads only files.
 func (rb *Rebuilder) findUncloned(ctx context.Context) {
-	if !rb.sup.IsUp() {
-		return
-	}
 	limited, cancel := context.WithTimeout(ctx, nodeutil.QueryTimeout)
 	defer cancel()
 	tables, err := rb.md.Files.Uncloned(limited)
@@ -138,6 +135,7 @@ func abbreviateTables(tables []string) string {
 func (rb *Rebuilder) RunCleanup(ctx context.Context) error {
 	lastErr := ""
 	for {
+		rb.findUncloned(ctx) // first, so that a server is not offered as a donor before that is known
 		if rb.sup.IsUp() && rb.dirs.TryLock() {
 			err := rb.clean(ctx)
 			rb.dirs.Unlock()
@@ -147,7 +145,6 @@ func (rb *Rebuilder) RunCleanup(ctx context.Context) error {
 			}
 		}
 		rb.measure()
-		rb.findUncloned(ctx)
 		rb.space.set(&rb.space.noCopy, rb.noCopy())
 		if err := wait.Idle(ctx, CleanEvery); err != nil {
 			return err

@@ -309,6 +309,11 @@ func (rb *Rebuilder) tryRebuild(ctx context.Context, o raftfsm.Order) error {
 		}
 		return rb.startCopy(ctx, o, floor)
 	}
+	if rb.cfg.NoCopy != nil { // the order may rest on a report from before the first check
+		if why := rb.cfg.NoCopy(); why != "" {
+			return errors.New(why)
+		}
+	}
 	if err := rb.place.Prepare(); err != nil {
 		return err
 	}
