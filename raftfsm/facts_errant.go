@@ -64,11 +64,51 @@ func (d *facts) passedOver(executed, received gtid.Set) (passed gtid.Set) {
 	return passed
 }
 
+// likelyErrant is errantOf without the transactions that may be harmless: those that the member's agent has not yet
+// checked for row changes, and those that the primary itself has sent.
+func (d *facts) likelyErrant(p, n *NodeView) gtid.Set {
+	errant := d.errantOf(p, n.Report)
+	if errant.IsEmpty() {
+		return errant
+	}
+	return errant.Minus(d.unexamined(p, n)).Minus(d.sentByPrimary(n))
+}
+
+// sentByPrimary returns the transactions that a member has, or may have, from the primary. They can be ahead of the
+// primary's report, and have any GTID but the member's own, as when the output of mysqlbinlog is replayed there.
+//
+// That is certain of those that it has received since the primary became its source. Other recent ones get time to
+// appear on the primary, because the received set of a report is older than its executed set. Leftovers of a former
+// primary's own writes get none.
+func (d *facts) sentByPrimary(n *NodeView) gtid.Set {
+	r, a := n.Report, n.Arrivals
+	if a == nil || a.source != d.s.PrimaryUUID {
+		return gtid.Set{}
+	}
+	settled := a.first.Minus(d.writtenElsewhere(a.first))
+	if a.settled != nil {
+		settled = *a.settled
+	}
+	received := r.Received.Minus(a.first)
+	recent := r.Position().Minus(settled)
+	sent := received.Union(recent)
+	return sent.Minus(sent.Only(r.ServerUUID))
+}
+
+// writtenElsewhere returns the transactions of set that originated neither on a member nor on a former primary.
+func (d *facts) writtenElsewhere(set gtid.Set) gtid.Set {
+	set = set.Minus(d.writtenByMembers(set))
+	for _, epoch := range d.s.History {
+		set = set.Minus(set.Only(epoch.UUID))
+	}
+	return set
+}
+
 // provenErrant returns the transactions that are certain to be errant on a member. The primary's report may be too
 // old to show a recent transaction, so only those count that the member had before that report, according to its
-// own reports or its checkpoint. Transactions that its agent has not yet checked for row changes are left out.
+// own reports or its checkpoint.
 func (d *facts) provenErrant(p, n *NodeView) gtid.Set {
-	errant := d.errantOf(p, n.Report).Minus(d.unexamined(p, n))
+	errant := d.likelyErrant(p, n)
 	if errant.IsEmpty() || p.Seen > n.Seen {
 		return errant
 	}
@@ -129,5 +169,5 @@ func ErrantOf(s *State, v *View, id NodeID) gtid.Set {
 	if p.Report == nil || n.Report == nil {
 		return gtid.Set{}
 	}
-	return d.forDisplay(d.errantOf(p, n.Report).Minus(d.unexamined(p, n)), p, n)
+	return d.forDisplay(d.likelyErrant(p, n), p, n)
 }

@@ -39,6 +39,7 @@ type observedNode struct {
 	seen        uint64
 	earlier     *Report // the last replaced report that a report of the primary had followed
 	earlierSeen uint64
+	arrivals    *Arrivals
 	applying    ApplyMeter
 	orders      map[Op]*sentOrder
 	attachedAt  time.Duration // when the node was last seen connected to the primary
@@ -115,6 +116,7 @@ func (obs *Observations) Reported(r *Report) (before *Report) {
 		n.runAt = obs.clock
 	}
 	obs.recordPauses(n, before, r)
+	obs.recordArrivals(n, r)
 	n.replaced = false
 	if obs.primarySeen() > n.seen {
 		n.earlier = before
@@ -268,6 +270,7 @@ func (obs *Observations) nodeView(id NodeID, servers []RaftServer) NodeView {
 	if primary := obs.primarySeen(); n.earlierSeen < primary && primary < n.seen {
 		nv.Earlier = n.earlier
 	}
+	nv.Arrivals = n.arrivals
 	nv.RealAge = nv.Age + obs.active - obs.clock - n.clockBehind
 	nv.Pause, nv.SourcePause = n.pauses.longest(obs.clock), n.source.longest(obs.clock)
 	nv.FailedAge = obs.clock - n.failedAt

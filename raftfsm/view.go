@@ -38,6 +38,8 @@ type NodeView struct {
 	Seen uint64
 	// Earlier is the node's last report before the primary's latest one, if the node has reported again since. Else it is nil.
 	Earlier *Report
+	// Arrivals is nil if the node has no replication source, or if no coordinator has built this view.
+	Arrivals *Arrivals
 	// Pause is the longest recent interval without a message from the node. SourcePause is the longest in which the
 	// node received nothing from its replication source. Zero means not known yet.
 	Pause, SourcePause time.Duration
