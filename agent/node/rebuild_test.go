@@ -582,7 +582,9 @@ func TestRebuildChecksForObstaclesItself(t *testing.T) {
 // withMyISAM is a data directory with a table that CLONE does not copy.
 type withMyISAM struct{ mysqld.Files }
 
-func (withMyISAM) Uncloned(context.Context) ([]string, error) { return []string{"shop.t (MyISAM)"}, nil }
+func (withMyISAM) Uncloned(context.Context) ([]string, error) {
+	return []string{"shop.t (MyISAM)"}, nil
+}
 
 // A server that its agent has to start is never reported as a complete source for CLONE if it is none.
 func TestUnclonedTablesAreKnownWhenMysqldStarts(t *testing.T) {
