@@ -29,6 +29,13 @@ type WitnessLog interface {
 func (e *executor) dispatchWitness(ctx context.Context, o raftfsm.Order, a *raftfsm.Answer) error {
 	l := e.cfg.WitnessLog
 	confirm := func() error { return e.checkEpoch(ctx, o.Token.Epoch) }
+	// What the log has received from the primary is no leftover, whatever its GTID.
+	truncateStale := func(primary string) error {
+		if primary != "" && primary == e.tokens.Now().LogSource {
+			return nil
+		}
+		return l.TruncateStale(o.Keep, primary, confirm)
+	}
 	switch o.Op {
 	case raftfsm.OpSeal:
 		if err := e.inspectSource(ctx, l, o.Source, a); err != nil {
@@ -41,7 +48,7 @@ func (e *executor) dispatchWitness(ctx context.Context, o raftfsm.Order, a *raft
 			return err
 		}
 		if o.UUID != "" {
-			if err := l.TruncateStale(o.Keep, o.UUID, confirm); err != nil {
+			if err := truncateStale(o.UUID); err != nil {
 				return err
 			}
 		}
@@ -59,7 +66,10 @@ func (e *executor) dispatchWitness(ctx context.Context, o raftfsm.Order, a *raft
 		if err := l.Seal(); err != nil {
 			return err
 		}
-		if err := l.TruncateStale(o.Keep, o.Source.UUID, confirm); err != nil {
+		if err := truncateStale(o.Source.UUID); err != nil {
+			return err
+		}
+		if err := e.tokens.SetLogSource(o.Source.UUID); err != nil {
 			return err
 		}
 		if o.Discard {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"testing"
 
 	"ha/mysqlctl/gtid"
@@ -35,6 +36,47 @@ func TestLateOrderKeepsTheLog(t *testing.T) {
 		o := raftfsm.Order{Token: raftfsm.Token{Epoch: 1}, Op: raftfsm.OpFollow, Source: &raftfsm.Source{}, Discard: true}
 		if err := n.exec.dispatchWitness(b.t.Context(), o, &raftfsm.Answer{}); err == nil || log.reset {
 			b.t.Errorf("the log was reset: %t (%v)", log.reset, err)
+		}
+	})
+}
+
+// truncatable is a log that counts how often its leftovers were removed.
+type truncatable struct {
+	resettable
+	truncations int
+}
+
+func (*truncatable) Verified(context.Context) error { return nil }
+
+func (l *truncatable) TruncateStale(gtid.Set, string, func() error) error {
+	l.truncations++
+	return nil
+}
+
+// A witness keeps what it has from the primary, which may have the GTIDs of other servers, even after a restart.
+func TestWitnessTruncatesOnlyForAnotherPrimary(t *testing.T) {
+	inBubble(t, func(b *bench) {
+		log := &truncatable{}
+		b.cfg.Mysqld, b.cfg.WitnessLog = nil, log
+		for i, step := range []struct {
+			order       raftfsm.Order
+			truncations int
+		}{
+			{raftfsm.Order{Op: raftfsm.OpFollow, Source: &raftfsm.Source{UUID: "a"}}, 1},
+			{raftfsm.Order{Op: raftfsm.OpFollow, Source: &raftfsm.Source{UUID: "a"}}, 1},
+			{raftfsm.Order{Op: raftfsm.OpSeal, UUID: "a"}, 1},
+			{raftfsm.Order{Op: raftfsm.OpSeal, UUID: "b"}, 2},
+			{raftfsm.Order{Op: raftfsm.OpFollow, Source: &raftfsm.Source{UUID: "b"}}, 3},
+			{raftfsm.Order{Op: raftfsm.OpSeal, UUID: "a"}, 4},
+		} {
+			n, err := New(b.cfg)
+			if err != nil {
+				b.t.Fatal(err)
+			}
+			err = errors.Join(n.exec.dispatchWitness(b.t.Context(), step.order, &raftfsm.Answer{}), n.Close())
+			if err != nil || log.truncations != step.truncations {
+				b.t.Fatalf("step %d: %d truncations, want %d (%v)", i, log.truncations, step.truncations, err)
+			}
 		}
 	})
 }

@@ -40,6 +40,8 @@ type Stored struct {
 	Role   Role   `json:"role"`
 	// PrimaryEpoch is the epoch in which this node was promoted. It is set only while Role is RolePrimary.
 	PrimaryEpoch uint64 `json:"reign,omitempty"`
+	// LogSource is the UUID of the source for which a witness has last removed the leftovers from its log.
+	LogSource string `json:"log_source,omitempty"`
 }
 
 // Verdict is the result of checking an order's token.
@@ -203,6 +205,18 @@ func (t *Tokens) SetRole(by raftfsm.Token, role Role) error {
 	}
 	next.Role = role
 	next.PrimaryEpoch = 0
+	return t.write(next)
+}
+
+// SetLogSource stores the source from which a witness's log gets all further transactions.
+func (t *Tokens) SetLogSource(uuid string) error {
+	t.writing.Lock()
+	defer t.writing.Unlock()
+	next := t.Now()
+	if next.LogSource == uuid {
+		return nil
+	}
+	next.LogSource = uuid
 	return t.write(next)
 }
 
