@@ -131,7 +131,7 @@ func (d ackPlanner) shouldLeave(p *NodeView, a Acker) bool {
 	if !d.running(n) || n.Report.Replica == nil || d.v.PhaseAge < d.s.Policy.AckerGone {
 		return false
 	}
-	if !d.provenErrant(p, n).IsEmpty() && !d.awaitsOtherAcker(p, a.Node) {
+	if !d.lastingErrant(p, n).IsEmpty() && !d.awaitsOtherAcker(p, a.Node) {
 		return true
 	}
 	c := n.Report.Replica

@@ -21,14 +21,16 @@ func fromSources(a *Answer) gtid.Set {
 	return all.Minus(all.Only(a.ServerUUID))
 }
 
-// skippedOwn returns the transactions that a replica wrote as a primary, then lost, and has since passed over. A
-// server ignores without an error what arrives under its own ID, so it will never get them back.
+// skippedOwn returns the transactions that have a replica's ID, and that it has passed over: it wrote them as a
+// primary and then lost them, or they were replayed on the primary. A server ignores without an error what arrives under
+// its own ID, so it will never get them.
 func (d *facts) skippedOwn(r *Report) gtid.Set {
 	var skipped gtid.Set
 	if r == nil || r.Mysqld != MysqldRunning {
 		return skipped
 	}
-	for _, lost := range d.s.Floor.Only(r.ServerUUID).Minus(r.Executed).State() {
+	atPrimary := d.s.Floor.Union(d.s.Checkpoint(d.s.Primary))
+	for _, lost := range atPrimary.Only(r.ServerUUID).Minus(r.Executed).State() {
 		if slices.ContainsFunc(r.Executed.Latest(), func(g gtid.DomainGTID) bool { return g.Domain == lost.Domain && g.Number > lost.Number }) {
 			skipped = skipped.Union(lost.Through().Beyond(r.Executed.Only(r.ServerUUID)))
 		}

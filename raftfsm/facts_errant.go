@@ -28,7 +28,8 @@ func (d *facts) notAtPrimary(p *NodeView, set gtid.Set) gtid.Set {
 	return surplus.Minus(surplus.Only(d.s.PrimaryUUID))
 }
 
-// errantOf returns the transactions that a member has and the running primary lacks, except known no-ops.
+// errantOf returns the transactions that a member has and the running primary lacks, except known no-ops and those
+// that the primary has sent but not yet reported.
 func (d *facts) errantOf(p *NodeView, r *Report) gtid.Set {
 	errant := d.notAtPrimary(p, r.Executed)
 	if passed := d.passedOver(r.Executed, r.Received); !passed.IsEmpty() {
@@ -37,7 +38,7 @@ func (d *facts) errantOf(p *NodeView, r *Report) gtid.Set {
 	if errant.IsEmpty() {
 		return errant
 	}
-	return errant.Minus(d.noOps(r.ServerUUID, r.NoOps))
+	return errant.Minus(d.noOps(r.ServerUUID, r.NoOps)).Minus(d.sentByPrimary(r.Node, r.ServerUUID, r.Received))
 }
 
 // passedOver returns the leftovers of former primaries that a node has not applied, although it has received transactions
@@ -64,51 +65,11 @@ func (d *facts) passedOver(executed, received gtid.Set) (passed gtid.Set) {
 	return passed
 }
 
-// likelyErrant is errantOf without the transactions that may be harmless: those that the member's agent has not yet
-// checked for row changes, and those that the primary itself has sent.
-func (d *facts) likelyErrant(p, n *NodeView) gtid.Set {
-	errant := d.errantOf(p, n.Report)
-	if errant.IsEmpty() {
-		return errant
-	}
-	return errant.Minus(d.unexamined(p, n)).Minus(d.sentByPrimary(n))
-}
-
-// sentByPrimary returns the transactions that a member has, or may have, from the primary. They can be ahead of the
-// primary's report, and have any GTID but the member's own, as when the output of mysqlbinlog is replayed there.
-//
-// That is certain of those that it has received since the primary became its source. Other recent ones get time to
-// appear on the primary, because the received set of a report is older than its executed set. Leftovers of a former
-// primary's own writes get none.
-func (d *facts) sentByPrimary(n *NodeView) gtid.Set {
-	r, a := n.Report, n.Arrivals
-	if a == nil || a.source != d.s.PrimaryUUID {
-		return gtid.Set{}
-	}
-	settled := a.first.Minus(d.writtenElsewhere(a.first))
-	if a.settled != nil {
-		settled = *a.settled
-	}
-	received := r.Received.Minus(a.first)
-	recent := r.Position().Minus(settled)
-	sent := received.Union(recent)
-	return sent.Minus(sent.Only(r.ServerUUID))
-}
-
-// writtenElsewhere returns the transactions of set that originated neither on a member nor on a former primary.
-func (d *facts) writtenElsewhere(set gtid.Set) gtid.Set {
-	set = set.Minus(d.writtenByMembers(set))
-	for _, epoch := range d.s.History {
-		set = set.Minus(set.Only(epoch.UUID))
-	}
-	return set
-}
-
 // provenErrant returns the transactions that are certain to be errant on a member. The primary's report may be too
 // old to show a recent transaction, so only those count that the member had before that report, according to its
-// own reports or its checkpoint.
+// own reports or its checkpoint. Transactions that its agent has not yet checked for row changes are left out.
 func (d *facts) provenErrant(p, n *NodeView) gtid.Set {
-	errant := d.likelyErrant(p, n)
+	errant := d.errantOf(p, n.Report).Minus(d.unexamined(p, n))
 	if errant.IsEmpty() || p.Seen > n.Seen {
 		return errant
 	}
@@ -120,6 +81,16 @@ func (d *facts) provenErrant(p, n *NodeView) gtid.Set {
 		had = had.Union(d.s.Checkpoint(n.ID))
 	}
 	return errant.Intersect(had)
+}
+
+// lastingErrant is provenErrant without the transactions that may yet appear on the primary. A member is refused for a
+// use because of the former, but given up only because of these.
+func (d *facts) lastingErrant(p, n *NodeView) gtid.Set {
+	errant := d.provenErrant(p, n)
+	if errant.IsEmpty() {
+		return errant
+	}
+	return errant.Minus(d.unsettled(n.Report))
 }
 
 // writtenByMembers returns the transactions of set that originated on a member. All others came from the
@@ -162,12 +133,13 @@ func (d *facts) unexamined(p, n *NodeView) gtid.Set {
 }
 
 // ErrantOf returns the transactions that a member has, that the primary lacks, and that may have changed a row.
-// It leaves out those that the member's agent has not yet checked for row changes.
+// It leaves out those that the member's agent has not yet checked for row changes, or that may yet appear on the primary.
 func ErrantOf(s *State, v *View, id NodeID) gtid.Set {
 	d := newDecider(s, v)
 	p, n := v.Node(s.Primary), v.Node(id)
 	if p.Report == nil || n.Report == nil {
 		return gtid.Set{}
 	}
-	return d.forDisplay(d.likelyErrant(p, n), p, n)
+	errant := d.errantOf(p, n.Report).Minus(d.unexamined(p, n))
+	return d.forDisplay(errant.Minus(d.unsettled(n.Report)), p, n)
 }

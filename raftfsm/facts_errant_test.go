@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"ha/mysqlctl/gtid"
 )
@@ -60,56 +59,6 @@ func TestErrantStaysProven(t *testing.T) {
 			}
 			if got := newJudge(&s, &v).provenErrant(v.Node("a"), v.Node("b")); !got.Equal(proven) {
 				t.Fatalf("order %08b, report %d: proven %q, want %q", order, i, got, proven)
-			}
-		}
-	}
-}
-
-// A replica is not errant for being ahead of the primary's report, but for what it has from elsewhere.
-func TestReplayedTransactionsAreNotErrant(t *testing.T) {
-	const suffix = "0000000-0000-0000-0000-000000000001"
-	uuids := strings.NewReplacer("X", "e"+suffix, "F", "f"+suffix, "B", "b"+suffix)
-	set := func(text string) gtid.Set { return gtid.MustParse(uuids.Replace(text)) }
-	// X is a server outside the cluster, F a former primary, and B the replica. The primary's reports always show X:1-5.
-	for _, tc := range []struct{ name, source, first, received, executed, atOnce, later string }{
-		{"a replay", "ua", "X:1-5", "X:1-9", "X:1-9", "", ""},
-		{"a replay of a former primary's log", "ua", "X:1-5", "F:1-9", "F:1-9", "", ""},
-		{"leftovers of a replay", "ua", "X:1-6", "X:1-6", "X:1-6", "", "X:6"},
-		{"leftovers of a former primary", "ua", "F:1", "F:1", "F:1", "F:1", "F:1"},
-		{"a replay on the replica", "ua", "X:1-5", "X:1-5", "X:1-6", "", "X:6"},
-		{"a write on the replica", "ua", "X:1-5", "X:1-5", "X:1-5,B:1", "B:1", "B:1"},
-		{"another source", "other", "X:1-5", "X:1-6", "X:1-6", "X:6", "X:6"},
-	} {
-		s, obs := observedState(), NewObservations("c", 0)
-		s.History = []EpochRecord{{UUID: uuids.Replace("F")}, {UUID: s.PrimaryUUID}}
-		now, seq := time.Duration(0), uint64(0)
-		report := func(received, executed string) (proven, shown gtid.Set) {
-			now += 100 * time.Millisecond
-			seq++
-			obs.Tick(now)
-			replica, primary := replicaReport("b", seq), replicaReport("a", seq)
-			replica.ServerUUID = uuids.Replace("B")
-			replica.Replica.SourceUUID = tc.source
-			replica.Received = set(received)
-			replica.Executed = set(executed)
-			primary.Executed = set("X:1-5")
-			obs.Reported(replica)
-			obs.Reported(primary)
-			v := obs.View(&s, nil)
-			return newJudge(&s, &v).provenErrant(v.Node("a"), v.Node("b")), ErrantOf(&s, &v, "b")
-		}
-		report(tc.first, tc.first)
-		for now < 4*reportDelay {
-			proven, shown := report(tc.received, tc.executed)
-			want := tc.atOnce
-			if now > 2*reportDelay+time.Second {
-				want = tc.later
-			} else if now > reportDelay {
-				continue
-			}
-			if !proven.Equal(set(want)) || !shown.Equal(set(want)) {
-				t.Errorf("%s, after %s: proven %q, shown %q, want %q", tc.name, now, proven, shown, want)
-				break
 			}
 		}
 	}

@@ -28,7 +28,7 @@ func (d failoverPlanner) required(f []sealed) requirement {
 	byAckers := d.s.Floor
 	for _, x := range f {
 		if d.s.IsAcker(x.m.ID) {
-			byAckers = byAckers.Union(x.a.Position().Minus(d.formerTail(x.a))).Union(x.a.OnceReceived.Only(d.s.PrimaryUUID))
+			byAckers = byAckers.Union(x.a.Position().Minus(d.formerTail(x))).Union(x.a.OnceReceived.Only(d.s.PrimaryUUID))
 		}
 		if x.m.ID == d.s.Primary || d.s.Primary == "" && x.m.ID == d.s.Founder {
 			out = append(out, d.s.Floor.Union(x.a.Position()))
@@ -50,14 +50,15 @@ func (d failoverPlanner) required(f []sealed) requirement {
 
 // formerTail returns the transactions that a server has left over from earlier primaries, and that the current
 // primary never had. No client was told that they were committed, or the failover would have kept them.
-func (d failoverPlanner) formerTail(a *Answer) gtid.Set {
+func (d failoverPlanner) formerTail(x sealed) gtid.Set {
+	a := x.a
 	tail := a.Executed.Only(a.ServerUUID).Minus(fromSources(a))
 	for _, r := range d.s.History {
 		if r.UUID != d.s.PrimaryUUID {
 			tail = tail.Union(a.Position().Only(r.UUID))
 		}
 	}
-	return tail.Minus(d.s.Floor)
+	return tail.Minus(d.s.Floor).Minus(d.sentByPrimary(x.m.ID, a.ServerUUID, fromSources(a)))
 }
 
 type prepareState int
@@ -188,7 +189,7 @@ func (d failoverPlanner) canRelay(w, x sealed, f []sealed) bool {
 	if !w.m.NoPromote && !w.m.Leaving || d.relayDefect(w.m.ID) != "" {
 		return false
 	}
-	if !d.errantSealed(w).IsEmpty() || !x.a.Position().Contains(d.formerTail(w.a)) {
+	if !d.errantSealed(w).IsEmpty() || !x.a.Position().Contains(d.formerTail(w)) {
 		return false
 	}
 	if o := d.v.Node(x.m.ID).lastOrder(OpPrepare).inPhase(d.s); okAnswer(o) != nil && o.fetches() && o.Order.Source.Node == w.m.ID {
@@ -220,7 +221,7 @@ func (d failoverPlanner) relayDefect(id NodeID) string {
 
 // heldOfEpoch returns a sealed member's transactions, except unacknowledged ones from earlier primaries.
 func (d failoverPlanner) heldOfEpoch(w sealed) gtid.Set {
-	return w.a.Position().Minus(d.formerTail(w.a))
+	return w.a.Position().Minus(d.formerTail(w))
 }
 
 // hasData reports whether a sealed member has real data, and is not just an empty server with local writes.

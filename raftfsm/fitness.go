@@ -138,7 +138,7 @@ func (d *judge) checkNotErrant(m Member) Refusal {
 	n := d.v.Node(m.ID)
 	errant := d.provenErrant(p, n)
 	if p.Seen == 0 { // a view that was not built by a coordinator does not know which report came first
-		errant = d.likelyErrant(p, n)
+		errant = d.errantOf(p, n.Report).Minus(d.unexamined(p, n))
 	}
 	if !errant.IsEmpty() {
 		return m.refusal(coded.CodeErrant, "holds transactions that the primary lacks: "+d.forDisplay(errant, p, n).String())

@@ -129,7 +129,7 @@ func (d *judge) defect(id NodeID, use Use) (worst Refusal, g grade) {
 		found(incomplete[use], b.Code, b.Consequence())
 	}
 	if skipped := d.skippedOwn(r); !skipped.IsEmpty() {
-		found(incomplete[use], coded.CodeGTIDShrunk, "has lost transactions that it wrote as the primary, and cannot receive them again: "+skipped.String())
+		found(incomplete[use], coded.CodeGTIDShrunk, "lacks transactions that have its own server_id, and so cannot receive them: "+skipped.String())
 	}
 	if gap, ok := d.gapOf(id); ok {
 		if h := gap.grade(use); h > g {
@@ -199,7 +199,7 @@ func (d *judge) unreliableAcks(id NodeID) bool { return d.grade(id, UseAck) == u
 
 // needsRebuild reports whether replication will never make a member's data equal to the primary's.
 func (d *judge) needsRebuild(p, n *NodeView) bool {
-	return d.s.Outdated(n.ID) || !d.provenErrant(p, n).IsEmpty() || !d.skippedOwn(n.Report).IsEmpty()
+	return d.s.Outdated(n.ID) || !d.lastingErrant(p, n).IsEmpty() || !d.skippedOwn(n.Report).IsEmpty()
 }
 
 // locksOut grades a replica that would reject accounts that the primary accepts.

@@ -227,7 +227,7 @@ func (d rebuildPlanner) errantOfDonor(donor NodeID) gtid.Set {
 	if d.s.Rebuilding(donor) || donor == "" || donor == d.s.Primary || !d.running(n) {
 		return gtid.Set{}
 	}
-	return d.provenErrant(d.v.Node(d.s.Primary), n)
+	return d.lastingErrant(d.v.Node(d.s.Primary), n)
 }
 
 // run sends the orders of a rebuild in progress, and ends the rebuild when the recipient reports the result.

@@ -65,7 +65,7 @@ func (d replicationPlanner) reconcile(p *NodeView, m Member) {
 		}
 		// The ackers of a switchover's target follow it already. They are ordered again, so that their tokens have its epoch.
 		knowsEpoch := !acker || r.Token.Epoch == d.s.Epoch
-		switch errant := d.provenErrant(p, n); {
+		switch errant := d.lastingErrant(p, n); {
 		case !errant.IsEmpty():
 			d.rebuilds.rebuildDiverged(m, "errant transactions "+d.forDisplay(errant, p, n).String())
 		case !d.skippedOwn(r).IsEmpty():
@@ -110,7 +110,8 @@ func (d replicationPlanner) follow(p, n *NodeView, m Member, acker bool) {
 	}
 	// The replica may have received transactions that the primary lacks. Unless a failover has lost data, no client
 	// saw them commit, so they can be discarded.
-	switch surplus := d.notAtPrimary(p, n.Report.Received); {
+	surplus := d.notAtPrimary(p, n.Report.Received).Minus(d.sentByPrimary(m.ID, n.Report.ServerUUID, n.Report.Received))
+	switch {
 	case d.mayBeAcknowledged(surplus): // once they are applied, an operator can read these rows, and a rebuild retains them
 		d.explainFor(m.ID, "has received rows that %s lacks and that may have been acknowledged: it is applying them", d.name(d.s.Primary))
 		d.ensure(Order{To: m.ID, Op: OpPrepare})

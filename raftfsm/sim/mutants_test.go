@@ -82,7 +82,7 @@ var ruleMutants = []mutant{
 	// R2, candidate.
 	{name: "a candidate applies leftovers that it has passed over", changes: []change{{"failover_catchup.go", "order.Skip = d.", "_ = d."}}},
 	{name: "a deposed coordinator prepares a candidate", changes: []change{{"view.go", "o.Op == OpPrepare", "false"}}},
-	{name: "candidate need not hold what the ackers hold", changes: []change{{"failover_catchup.go", "byAckers.Union(x.a.Position().Minus(d.formerTail(x.a)))", "byAckers"}}},
+	{name: "candidate need not hold what the ackers hold", changes: []change{{"failover_catchup.go", "byAckers.Union(x.a.Position().Minus(d.formerTail(x)))", "byAckers"}}},
 	{name: "floor ignored", profile: "double", changes: []change{
 		{"failover_catchup.go", "	byAckers := d.s.Floor\n", "	byAckers := gtid.Set{}\n"},
 		{"failover_catchup.go", "out = append(out, d.s.Floor.Union(x.a.Position()))", "out = append(out, x.a.Position())"},
